@@ -122,6 +122,10 @@ class Unreachable(RedisHaError):
     """A node or a service does not answer."""
 
 
+class NoAnswer(Unreachable):
+    """A Redis or Sentinel gave no reply. That does not show whether it is running."""
+
+
 class ServerRefused(RedisHaError):
     """A server replied with an error.
 
@@ -202,6 +206,7 @@ class SeveralFailed(RedisHaError):
             ),
             details=[f"{name}: {line}" for name, error in errors.items() for line in error.details],
         )
+        self.__cause__ = next(iter(errors.values()))
 
     @classmethod
     def of(cls, errors: Mapping[str, RedisHaError]) -> RedisHaError:

@@ -31,6 +31,12 @@ def is_interrupted() -> bool:
     return is_resumable() and _is_interrupted.is_set()
 
 
+def raise_if_interrupted() -> None:
+    """Pass a Ctrl-C on to this thread, whose wait would otherwise delay the exit."""
+    if _is_interrupted.is_set():
+        raise KeyboardInterrupt
+
+
 @contextmanager
 def ended_by(end: End) -> Iterator[None]:
     """Register a function that cancels the work of a block, if it is resumable."""

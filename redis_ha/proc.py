@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from redis_ha import interrupt
+from redis_ha import debug, interrupt
 from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.text import last_line
 
@@ -79,6 +79,7 @@ def run(
     # The kernel stops a process that reads the terminal from another process group.
     in_foreground = may_prompt and _has_terminal()
     with (
+        debug.timed(where, debug.program(argv)) as call,
         tempfile.TemporaryFile("w+", errors="replace") as errors,
         _open_input(input_text) as standard_input,
     ):
@@ -106,6 +107,7 @@ def run(
                 if on_line:
                     on_line(line.rstrip("\n"))
             status = process.wait()
+        call.outcome = f"status {status}"
         errors.seek(0)
         result = Result(argv, status, "".join(lines), errors.read())
     if timed_out.is_set():

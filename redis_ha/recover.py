@@ -11,7 +11,8 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
-from redis_ha.cluster.changing import periods, persist, restart, wait
+from redis_ha.cluster.changing import gate, periods, reboot_period, restart, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.changing.switchover import PAUSE_S
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query, redis_replies
@@ -170,10 +171,10 @@ KINDS: Mapping[str, UnfinishedKind] = {
         partial(_setting_differs, MIN_REPLICAS),
         partial(_restore_setting, MIN_REPLICAS),
     ),
-    restart.REBOOT_KIND: UnfinishedKind(
+    reboot_period.REBOOT_KIND: UnfinishedKind(
         "its Sentinels wait for a crashed master that is loading its data",
-        lambda place: restart.reboot_period_changed(place.environment, place.node),
-        lambda place: restart.restore_period(place.environment, place.node),
+        lambda place: reboot_period.reboot_period_changed(place.environment, place.node),
+        lambda place: reboot_period.restore_period(place.environment, place.node),
     ),
     loading.KIND: UnfinishedKind(
         "Redis is set to load its data slowly ({detail})",
@@ -343,7 +344,7 @@ def _restart_stalled_sentinels(environment: Environment, log: Log) -> Snapshot:
         if sentinel.set_back_s > health.TILT_S:
             node = environment.node(sentinel.node)
             process = next(server for server in node.servers if server.port == sentinel.port)
-            persist.persist(environment, node, log)
+            gate.at_once(environment, Intent.IN_PLACE, log, [Stop(node, [process.name])])
             node.units.restart(process.name)
             log(f"Sentinel {sentinel.name} was restarted because its clock was set back")
     return snapshot

@@ -3,7 +3,8 @@
 # it also sources lib.sh, layout.sh, packages.sh and services.sh.
 #   --files FOLDER           the role's files, below FOLDER/files as below /, and FOLDER/files.list with
 #                            a line for each: PATH MODE OWNER GROUP THEN PROCESSES. THEN is nothing,
-#                            reload or restart; PROCESSES are separated by commas, - for none.
+#                            reload or restart, or keep for a file that stays as it is;
+#                            PROCESSES are separated by commas, - for none.
 #   --payload FOLDER         other files for the script
 #   --process NAME=UNIT,...  a process, and the possible names of its systemd unit
 #   --reload NAME=SIGNAL     the signal that reloads a process under supervisord; the default is HUP
@@ -179,7 +180,7 @@ same_content() {
 install_one() {
 	local new=$FILES/files$1 file=$ROOT$1 step=${1##*/}
 	[[ $file != "$UNIT_FOLDER"/*.d/* ]] || file=$(real_path "$file")
-	if same_content "$new" "$file"; then
+	if [ "$5" = keep ] || same_content "$new" "$file"; then
 		report "$step" ok
 		return
 	fi

@@ -9,9 +9,11 @@ from redis_ha.backup import source, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.plan import Done, Plan, count_keys
 from redis_ha.backup.source import Source
-from redis_ha.cluster.changing import persist, wait
+from redis_ha.cluster.changing import gate, wait
+from redis_ha.cluster.changing.gate import Intent
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -125,6 +127,7 @@ def backup_loader(run: ScriptRun, master: Node, file: Source) -> Load:
     return loader(run, master, snapshot=file.path.name)
 
 
+@patient()
 def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
     """Stop the set, and start it with the data in the `FOLDER` of a node.
 
@@ -136,7 +139,7 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
     """
     environment, log = run.environment, run.log
     team.require_agreement(environment, log)  # the run ends by applying the inventory
-    persist.persist_all(environment, log)
+    gate.at_once(environment, Intent.STOP_ALL, log)  # the old data may have to come back
     before = query.read_snapshot(environment)  # a failover may have happened meanwhile
     _stop_all(run)
     saved: Saved = {}
@@ -171,7 +174,7 @@ def refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
 
 
 def _stop_all(run: ScriptRun) -> None:
-    for_each(run.environment.server_nodes, lambda node: stored_data.stop_servers(run, node))
+    stored_data.stop_servers(run, run.environment.server_nodes, Intent.DISCARD)
 
 
 def _start_with(

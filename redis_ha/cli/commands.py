@@ -105,6 +105,8 @@ def run(options: EnvironmentOptions, node: str = "") -> None:
 def _run_on_node(
     args: Sequence[str], has_input: bool, node: Node, timeout_s: float | None = None
 ) -> Result:
+    from redis_ha.nodes import Command
+
     sudo = args[0] == "sudo" and node.is_machine  # for root, sudo asks for no password
     limit: dict[str, Any] = {}
     if timeout_s:  # the node ends the command, so that the result is the same on all providers
@@ -114,7 +116,7 @@ def _run_on_node(
     if has_input:
         command = node.piped(*args)
         return proc.run(*command, where=node.name, check=False, shares_input=True, **limit)
-    return node.run(*NO_INPUT, *args, sudo=sudo, check=False, **limit)
+    return node.execute(Command((*NO_INPUT, *args), sudo, **limit))
 
 
 def _print_output(name: str, result: Result, hidden: Sequence[str]) -> None:

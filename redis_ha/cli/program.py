@@ -19,9 +19,9 @@ from invoke.parser.parser import Parser
 from invoke.program import Program
 from invoke.runners import normalize_hide
 from invoke.tasks import Task
-from invoke.util import enable_logging, helpline
+from invoke.util import helpline
 
-from redis_ha import roles, source_version
+from redis_ha import debug, roles, source_version
 from redis_ha.cli import parser, suggestions
 from redis_ha.cli.chain import Chain, Step
 from redis_ha.cli.output import error_text, note
@@ -214,6 +214,8 @@ class CommandLine(Program):
     def parse_core_args(self) -> None:
         """Parse Invoke's own options; print a completion script, which needs no task."""
         super().parse_core_args()
+        if self.args.debug.value or os.environ.get("INVOKE_DEBUG"):
+            debug.enable()  # before Invoke turns on the logs of all libraries
         self._refuse_skipped_tasks()
         if shell := self.args["print-completion-script"].value:
             _print_lines(parser.script(shell).splitlines())
@@ -231,7 +233,7 @@ class CommandLine(Program):
             self._refuse_skipped_tasks()
             super().parse_tasks()
         if self.args.debug.value:
-            enable_logging()
+            debug.enable()
 
     def _make_parser(self) -> Parser:
         """Return a parser for the typed tasks. Invoke would prepare the options of all tasks."""

@@ -19,6 +19,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.tasks import Task
 
+from redis_ha import debug
 from redis_ha.cli import suggestions
 from redis_ha.cli.effects import for_dry_run, is_changing, validate
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
@@ -64,10 +65,12 @@ def errors_as_exit() -> Iterator[None]:
     try:
         yield
     except RedisHaError as error:
+        debug.log_causes(error)
         raise Exit(error_text(str(error)), code=error.exit_status) from None
     except KeyboardInterrupt:
         raise Exit("redis-ha: interrupted; repeat the command to continue", code=2) from None
     except OSError as error:
+        debug.log_causes(error)
         path = f"{error.filename}: " if error.filename else ""
         raise Exit(f"redis-ha: {printable(path)}{error.strerror or error}", code=2) from None
 

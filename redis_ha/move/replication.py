@@ -10,7 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import data_files
-from redis_ha.cluster.reading.client import patient, redis_client, send
+from redis_ha.cluster.reading import phases
+from redis_ha.cluster.reading.client import redis_client, send, with_long_timeout
 from redis_ha.cluster.reading.redis_replies import replica_entries
 from redis_ha.cluster.state import IN_SYNC_BYTES
 from redis_ha.concurrency import for_each
@@ -49,8 +50,6 @@ MAX_SYNCS = 3
 SOURCE_CA = f"{NODE_FOLDER}/source-ca.crt"
 """The CAs of the set and of a source with TLS, on the first node."""
 Settings = Mapping[str, str]
-PROGRESS = ("current_save_keys_processed", "master_sync_read_bytes", "loading_loaded_bytes")
-"""The fields of INFO that grow while a full sync is written, received and loaded."""
 
 
 @dataclass(frozen=True)
@@ -90,8 +89,8 @@ class CopyState:
     @property
     def counters(self) -> list[object]:
         """Return the figures that change while a snapshot is written, sent or loaded."""
-        infos = (self.source, *self.nodes.values())
-        return [info.get(field) for info in infos for field in PROGRESS]
+        infos = {SOURCE: self.source, **self.nodes}
+        return [item for name, info in infos.items() for item in phases.of_server(name, info)]
 
     def __str__(self) -> str:
         return "; ".join(f"{name}: {self.activity(name) or 'ready'}" for name in self.nodes)
@@ -121,7 +120,7 @@ def read_nodes(environment: Environment) -> dict[str, Info]:
     """Return the INFO of each Redis."""
 
     def read(node: Node) -> Info:
-        with redis_client(patient(environment), node) as client:
+        with redis_client(with_long_timeout(environment), node) as client:
             return dict(client.info())
 
     return for_each(environment.redis_nodes, read)
@@ -147,7 +146,7 @@ def hold(environment: Environment, node: Node) -> None:
 def detach(environment: Environment) -> None:
     """Make the first node forget the source, unless it already has another role or master."""
     first = first_node(environment)
-    with redis_client(patient(environment), first) as client:
+    with redis_client(with_long_timeout(environment), first) as client:
         info = client.info("replication")
         host, port = str(info.get("master_host")), info.get("master_port")
         is_own = environment.node_at(host) and port == environment.topology.redis.port
@@ -164,7 +163,7 @@ def _own_login(environment: Environment, node: Node) -> Settings:
 
 
 def _configure(environment: Environment, node: Node, settings: Settings) -> None:
-    with redis_client(patient(environment), node) as client:
+    with redis_client(with_long_timeout(environment), node) as client:
         send(client, "CONFIG", "SET", *(arg for pair in settings.items() for arg in pair))
 
 
@@ -214,7 +213,7 @@ class Replication:
         """Replicate until all nodes have caught up, and have the data on their disks."""
 
         def check_files(node: Node) -> None:
-            with redis_client(patient(self._environment), node) as client:
+            with redis_client(with_long_timeout(self._environment), node) as client:
                 data_files.wait_complete(client, node, self._log)
 
         states = (self.step() for _ in ticks(INTERVAL_S))
@@ -299,7 +298,7 @@ class Replication:
 
     def _repeat_failed_rewrite(self, node: Node, info: Info) -> None:
         if info["aof_last_bgrewrite_status"] != "ok":
-            with redis_client(patient(self._environment), node) as client:
+            with redis_client(with_long_timeout(self._environment), node) as client:
                 data_files.write(client, node, data_files.REWRITE)
 
     def _release(self, node: Node, run_id: str) -> None:
@@ -310,7 +309,7 @@ class Replication:
             master = self._first.address, environment.topology.redis.port
             login = _own_login(environment, node)
         self._released[node.name] = run_id
-        with redis_client(patient(environment), node) as client:
+        with redis_client(with_long_timeout(environment), node) as client:
             # Only a change of master ends a pending attempt. The replication history stays.
             send(client, "REPLICAOF", *NO_MASTER)
             _configure(environment, node, login)

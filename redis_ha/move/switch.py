@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
-from redis_ha.cluster.reading.client import patient, redis_client, send
+from redis_ha.cluster.reading.client import redis_client, send, with_long_timeout
 from redis_ha.cluster.reading.redis_replies import replica_entries
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError, Unreachable
@@ -146,7 +146,9 @@ def _change_since_switch(source: Source, record: MoveRecord) -> str:
 def promote(environment: Environment) -> None:
     """Make the first node master. The others stay held until their guards have marked the data."""
     open_gates(environment)
-    with redis_client(patient(environment), replication.first_node(environment)) as client:
+    with redis_client(
+        with_long_timeout(environment), replication.first_node(environment)
+    ) as client:
         send(client, "REPLICAOF", "NO", "ONE")
 
 
@@ -167,7 +169,7 @@ def start_services(environment: Environment) -> None:
     """
     _start(environment.redis_nodes, GUARD)
     first = replication.first_node(environment)
-    with redis_client(patient(environment), first) as client:
+    with redis_client(with_long_timeout(environment), first) as client:
         poll(
             lambda: client.info("replication")["connected_slaves"],
             accept=lambda replicas: replicas >= len(environment.redis_nodes) - 1,

@@ -207,10 +207,10 @@ class Node(Protocol):
 
         Raises:
             Unreachable: the node does not accept commands.
-            CommandFailed: the exit status is not 0 and `check` is set.
+            CommandFailed: it timed out, or the exit status is not 0 and `check` is set.
         """
         result = self.execute(Command(argv, sudo, timeout_s, on_line))
-        if check and result.status == LATE:  # `timeout` killed it silently on the node
+        if result.status == LATE:  # `timeout` killed it silently on the node
             output = (result.stderr or result.stdout).rstrip()
             reason = f"{output}\nstill running after {timeout_s:g} s"
             raise CommandFailed(self.name, argv, LATE, reason)

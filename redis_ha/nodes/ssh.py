@@ -18,7 +18,7 @@ from invoke.config import Config as InvokeConfig
 from invoke.exceptions import CommandTimedOut, Failure, ResponseNotAccepted
 from invoke.watchers import StreamWatcher
 
-from redis_ha import interrupt, nodes, proc
+from redis_ha import debug, interrupt, nodes, proc
 from redis_ha.archive import Entry, tar, untar
 from redis_ha.concurrency import Once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
@@ -159,6 +159,12 @@ class SshNode(Node):
         return self._execute(command, _decode)
 
     def _execute(self, command: Command, decode: Callable[[str], str]) -> Result:
+        with debug.timed(self.name, debug.program(command.argv)) as call:
+            result = self._run_command(command, decode)
+            call.outcome = f"status {result.status}"
+            return result
+
+    def _run_command(self, command: Command, decode: Callable[[str], str]) -> Result:
         has_sudo = command.argv[: len(SUDO)] == SUDO
         argv = command.argv[len(SUDO) :] if has_sudo else command.argv
         is_root = command.sudo or has_sudo

@@ -9,9 +9,11 @@ from pathlib import Path
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source
 from redis_ha.backup.source import Source
-from redis_ha.cluster.changing import data_files, handover, periods, persist, reachable, wait
+from redis_ha.cluster.changing import gate, periods, reachable, wait
+from redis_ha.cluster.changing.gate import Intent
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient, suspended
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, Diagnosis, RedisHaError
@@ -134,6 +136,7 @@ class _StartedNodes:
     is_undone: bool
 
 
+@patient()
 def up(
     run: ScriptRun,
     *,
@@ -180,7 +183,8 @@ def _start_nodes(
     with replacement.previous_set(usable.environment) as previous:
         request = _check_running_set(usable, previous, only_required=only_required)
         removal = _change_nodes(usable, previous, changes)
-    is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
+    with suspended():  # a leftover fault may be the reason for a silence
+        is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
     started = replace(run, environment=usable.environment.with_handover_of_nodes(), request=request)
     return _StartedNodes(started, unusable, removal, is_undone)
 
@@ -259,7 +263,8 @@ def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
 def _still_running(environment: Environment) -> str:
     try:
         running = environment.provider.running()
-        snapshot = query.read_snapshot(environment, running, requires_password=False)
+        with suspended():
+            snapshot = query.read_snapshot(environment, running, requires_password=False)
     except RedisHaError:
         return f"`{CMD} status` shows what still runs"
     servers = [server.name for server in snapshot.nodes if not server.is_down]
@@ -274,10 +279,10 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
     if previous and environment.provider.pending_restarts().all_at_once:
-        persist.persist_all(previous.environment, log)
+        gate.at_once(previous.environment, Intent.STOP_ALL, log)
     elif previous and previous.removed:
         stopped = previous.environment.nodes.keys() - previous.running
-        data_files.repair_all(previous.environment.without(stopped), log)
+        gate.at_once(previous.environment.without(stopped), Intent.REMOVAL, log)
     removal = replacement.begin(environment, previous, log) if previous else Removal()
     changes += removal.changes
     environment.provider.up(log)
@@ -374,12 +379,11 @@ def down(
         other_instances.require_separate(environment, touches_data=purge)
         if purge:
             hosts_file.forget(environment)
-        elif environment.is_up():
-            persist.persist_all(environment, log)
-            handover.keep_roles(environment, environment.redis_nodes)
+            gate.at_once(environment, Intent.PURGE, log)
         else:
-            stopped = environment.nodes.keys() - environment.provider.running()
-            persist.persist_all(environment.without(stopped), log)
+            running = environment.nodes if environment.is_up() else environment.provider.running()
+            stopped = environment.nodes.keys() - running
+            gate.at_once(environment.without(stopped), Intent.STOP_ALL, log)
         if isinstance(environment.provider, ExistingMachines):
             log("waiting for the services to stop")
             machines.take_down(environment, how, log)

@@ -101,13 +101,7 @@ def end(environment: Environment, target: str) -> str:
     _require_running(environment, [target])
     _store(environment, entry, is_on=False)
     if target != ALL:
-        wait_until(
-            lambda: query.read_snapshot(environment),
-            accept=lambda snapshot: target in _in_sync(snapshot),
-            show=lambda snapshot: "; ".join(map(str, health.failures(snapshot))),
-            what=f"{target} is in sync",
-            timeout_s=wait.SETTLE_S,
-        )
+        wait.require(environment, lambda now: target in _in_sync(now), f"{target} is in sync")
     snapshot = _wait_until_known(environment, entry, is_on=False)
     result = "the pause has ended" if target == ALL else f"{target} is back and in sync"
     return f"{result}; other maintenance still pauses failover" if is_paused(snapshot) else result

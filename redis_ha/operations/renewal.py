@@ -4,6 +4,7 @@ If a renewal is interrupted, the next run resumes it.
 """
 
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.errors import CheckFailed
 from redis_ha.monitor import credentials
 from redis_ha.nodes import identity
@@ -17,6 +18,7 @@ from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun
 
 
+@patient()
 def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
     """Replace the certificates of all nodes, even if they have expired.
 
@@ -31,6 +33,7 @@ def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
     _install(environment, on_step, log)
 
 
+@patient()
 def replace_authority(
     environment: Environment, on_step: OnStep, log: Log, confirm: Confirm
 ) -> None:

@@ -38,6 +38,7 @@ from redis_ha.cluster.reading.client import (
     send,
     server_connection,
 )
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.monitor import credentials
@@ -88,6 +89,7 @@ class Rotation:
     created: tuple[str, ...] = field(default=(), compare=False)
 
 
+@patient()
 def rotate(
     environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool = False
 ) -> Rotation:

@@ -10,22 +10,25 @@ file, so the servers restart one at a time, the master last. An interrupted run 
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 from redis_ha import roles, secrets, state
-from redis_ha.cluster.changing import persist
-from redis_ha.cluster.changing.wait import SETTLE_S, wait_healthy
+from redis_ha.cluster.changing import gate, persist
+from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.cluster.reading import acl, config_file
 from redis_ha.cluster.reading.client import (
     Server,
     all_servers,
-    connection,
-    patient,
+    connect,
     send,
     server_connection,
 )
+from redis_ha.cluster.reading.liveness import Liveness
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
@@ -38,22 +41,18 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, current_master, plan, records, replacement
+from redis_ha.provision import apply, plan, records, replacement
 from redis_ha.provision.access import team
 from redis_ha.provision.access.certificates import store_of
-from redis_ha.provision.access.users import SAVE
 from redis_ha.provision.scripts import OnStep
 from redis_ha.roles import guard, users
 from redis_ha.roles.adopted import Adopted, is_adopted
 from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
-from redis_ha.wait import wait_until
 
 GUARD_KEYS = {REDIS: "password", SENTINEL: "sentinel_password"}
 """The keys in the guard's configuration that hold its password for each role."""
-INCONCLUSIVE = (Kind.DOWN, Kind.BUSY, Kind.LOADING, Kind.MAXCLIENTS)
-"""The errors of a busy server, which do not show whether it accepts a login."""
 MAX_RESTARTS = 3
 """A server may rewrite its file just before it stops, which removes the new password again."""
 
@@ -99,6 +98,7 @@ class _Files:
         return [acl.parse_users(text.splitlines()).get(user, frozenset()) for text in texts]
 
 
+@patient()
 def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     """Rebuild the state folder from the servers, and apply the inventory. No client is locked out.
 
@@ -119,7 +119,6 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     replaced = _recover_passwords(environment, files)
     credentials.assume_issued(environment)
     state.remember(environment.topology.name, environment.choice.name)
-    environment = patient(environment)  # after a restart, all clients connect at once
     _admit_operator(environment, log)
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
     environment = environment.with_handover_of_nodes()
@@ -260,25 +259,26 @@ def _admit_operator(environment: Environment, log: Log) -> None:
     if environment.phase is Phase.ONE_PASSWORD:
         return
     environment = environment.accepting_expired()
-    servers = all_servers(environment)
-    while servers:
-        master = current_master.master_in_files(environment)
-        server = min(servers, key=lambda other: (other.role == REDIS, other.node.name == master))
-        servers.remove(server)
-        _admit_on(environment, server, log)
-
-
-def _admit_on(environment: Environment, server: Server, log: Log) -> None:
-    """Add the password to the file of a server, and restart it if it refuses the login."""
-    node = server.node
-    process = next(other for other in node.servers if other.port == server.port)
     rule = hashed(environment.secrets[users.secret(users.OPERATOR)])
-    is_locked = _is_locked(environment, server, process)
-    if is_locked and server.role == REDIS:
-        _save_settings(environment, server)
+    locked: dict[str, list[Stop]] = {SENTINEL: [], REDIS: []}
+    for server in all_servers(environment):
+        reply = gate.ask(environment, server, partial(_is_locked, environment, server))
+        if reply in (True, Liveness.HUNG):
+            locked[server.role].append(Stop(server.node, [server.process.name]))
+        else:
+            _add_password(server.node, server.process, rule)
+    limited = _with_login_of_sentinels(environment)
+    for stops in locked.values():
+        gate.one_by_one(
+            limited, Intent.RECOVERY, log, stops, lambda stop, _: _admit(stop, rule, log)
+        )
+
+
+def _admit(stop: Stop, rule: str, log: Log) -> None:
+    """Add the password to the file of a server, and restart it."""
+    (server,) = stop.servers
+    node, process = server.node, server.process
     _add_password(node, process, rule)
-    if not is_locked:
-        return
     for _ in range(MAX_RESTARTS):
         log(f"{server.name} restarts to load the new password of {users.OPERATOR}")
         with node.journaled("restart", process.name):
@@ -286,51 +286,35 @@ def _admit_on(environment: Environment, server: Server, log: Log) -> None:
         was_removed = _add_password(node, process, rule)
         if not was_removed:
             break
-    wait_until(
-        lambda: _obstacle(environment, server),
-        accept=lambda obstacle: not obstacle,
-        what=f"{server.name} is ready again",
-        timeout_s=SETTLE_S,
-    )
 
 
-def _is_locked(environment: Environment, server: Server, process: Process) -> bool:
-    """Return True if a running server refuses the login, or accepts it only as `default`.
+def _is_locked(environment: Environment, server: Server) -> bool:
+    """Return True if a server refuses the login, or accepts it only as `default`.
 
     Raises:
-        TimedOut: it is running, but neither accepts nor refuses the login.
+        RedisHaError: it neither accepts nor refuses the login.
     """
-
-    def is_conclusive(error: RedisHaError | None) -> bool:
-        if error is None or error.diagnosis.kind not in INCONCLUSIVE:
-            return True
-        return not server.node.units.is_active(process.name)
-
-    error = wait_until(
-        lambda: _login_error(environment, server),
-        accept=is_conclusive,
-        what=f"{server.name} accepts or refuses the login of {users.OPERATOR}",
-        timeout_s=SETTLE_S,
-    )
-    return error is not None and error.diagnosis.kind in (Kind.PASSWORD, Kind.OWN_RIGHTS)
-
-
-def _login_error(environment: Environment, server: Server) -> RedisHaError | None:
     try:
         with server_connection(environment, server) as client:
             send(client, "ACL", "LIST")
     except RedisHaError as error:
-        return error
-    return None
+        if error.diagnosis.kind in (Kind.DOWN, Kind.BUSY, Kind.LOADING, Kind.MAXCLIENTS):
+            raise
+        return error.diagnosis.kind in (Kind.PASSWORD, Kind.OWN_RIGHTS)
+    return False
 
 
-def _save_settings(environment: Environment, server: Server) -> None:
-    """Make Redis save its runtime settings. Log in as the Sentinels' user, which may do that."""
+def _with_login_of_sentinels(environment: Environment) -> Environment:
+    """Add the Sentinels' login, which may read the state of a Redis and save its settings."""
     login = environment.accounts.of(REDIS, users.SENTINEL)
-    options = {"user": login.user, "via": environment.connect, **environment.tls.client_options()}
-    place = (server.name, server.node.address, server.port)
-    with suppress(RedisHaError), connection(*place, login.password, **options) as client:
-        send(client, *SAVE[REDIS])
+
+    def with_login(address: str, port: int, password: str, **options: Any) -> Any:
+        if port == environment.topology.redis.port:
+            *earlier, last = options["others"]  # the last one is `default`, which may not
+            options["others"] = (*earlier, login, last)
+        return (environment.connect or connect)(address, port, password, **options)
+
+    return environment.with_connect(with_login)
 
 
 def _add_password(node: Node, process: Process, rule: str) -> bool:
@@ -343,16 +327,3 @@ def _add_password(node: Node, process: Process, rule: str) -> bool:
     if new != lines:
         persist.replace_config(node, path, "\n".join([*new, ""]))
     return new != lines
-
-
-def _obstacle(environment: Environment, server: Server) -> str:
-    """Return why the next server cannot restart yet, or "" if it can."""
-    try:
-        with server_connection(environment, server) as client:
-            if server.role == SENTINEL:
-                send(client, "SENTINEL", "CKQUORUM", environment.topology.sentinel.master_name)
-                return ""
-            link = client.info("replication").get("master_link_status", "up")
-    except RedisHaError as error:
-        return str(error)
-    return "" if link == "up" else "it has no link to a master"

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from supervisor.xmlrpc import SupervisorTransport
 
+from redis_ha import debug
 from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.places import CMD
 from redis_ha.roles.process import STOPS_S, Process, Processes, Program
@@ -212,7 +213,10 @@ class Supervisor:
         # A transport is unusable after a failed connection, so each call has its own.
         transport = SupervisorTransport(serverurl=f"unix://{self._socket}")
         try:
-            with xmlrpc.client.ServerProxy("http://127.0.0.1", transport=transport) as rpc:
+            with (
+                debug.timed("supervisord", " ".join((method, *arguments))),
+                xmlrpc.client.ServerProxy("http://127.0.0.1", transport=transport) as rpc,
+            ):
                 return getattr(rpc.supervisor, method)(*arguments)
         except xmlrpc.client.Fault as fault:
             command = (method, *arguments)

@@ -13,10 +13,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from redis_ha.cluster.changing import periods, persist, restart, wait
+from redis_ha.cluster.changing import gate, periods, persist, restart, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.changing.wait import wait_healthy
-from redis_ha.cluster.judging import health, processes
+from redis_ha.cluster.judging import health, processes, spare
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, Diagnosis, NotApplicable, RedisHaError, TimedOut
@@ -101,7 +103,8 @@ def provision(
         run.environment, log, _log_and_agree(log) if only_logs else request.confirm
     )
     rollout.announce_restarts(run)
-    snapshot = _apply(run, snapshot)
+    with patient(is_on=run.has_servers and not run.is_check):
+        snapshot = _apply(run, snapshot)
     _record(run)
     return snapshot
 
@@ -352,6 +355,29 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     if run.has_servers and not run.is_check:
         application_servers.record_behind(run.environment)
         records.begin(run.environment)
+    change = _change_live(run, change)
+    for _ in range(gate.ATTEMPTS):
+        if not (current := _changed_state(run, change)):
+            break
+        change = _change_live(run, _plan_change(run, current))
+    rollout.install(run, change.snapshot, change.files, change.choice.master)
+
+
+def _changed_state(run: ScriptRun, change: CheckedChange) -> Snapshot | None:
+    """Restart the hung servers of a plan. Return the set's state if the rest needs a new plan."""
+    before, master = change.snapshot, change.choice.master
+    if run.is_check or not (tasks := rollout.restarting_tasks(run, change.files, master)):
+        return None
+    had_hung = rollout.restart_hung(run, tasks, master)
+    if not had_hung and (change.choice.is_selected or not before.masters):
+        return None
+    now = wait.wait_for(run.environment, spare.is_calm, wait.FAILOVER_END_S)
+    is_same = now.silent == before.silent and spare.master_of(now) in (master, None)
+    return None if is_same and not had_hung else now
+
+
+def _change_live(run: ScriptRun, change: CheckedChange) -> CheckedChange:
+    """Prepare the data and change the running servers; return the change that remains."""
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
     capacity.rewrite_files(run, change.snapshot, files)
@@ -363,7 +389,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
         snapshot, files = users.change(run, snapshot, files, master)
     files = live_settings.apply_live_changes(run, snapshot, files, master)
     files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
-    rollout.install(run, snapshot, files, master)
+    return replace(change, snapshot=snapshot, files=files)
 
 
 def _admit_servers(run: ScriptRun, change: CheckedChange) -> None:
@@ -430,6 +456,7 @@ def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
     run.has_changed = True
 
 
+@patient()
 def provision_required(run: ScriptRun) -> Snapshot:
     """Provision the required roles, and return the state of the set once it is healthy.
 
@@ -489,7 +516,7 @@ def _persist_settings(
 
     def save(node: Node) -> list[NodeFile]:
         start_s = now_s()
-        if persist.persist(run.environment, node, run.log):
+        if gate.save(run.environment, Stop(node), Intent.ROLLING, run.log):
             run.on_step(StepResult(node.name, PERSIST_STEP, "changed", now_s() - start_s))
             run.has_changed = True
         return _read_files(run, node, master)

@@ -5,8 +5,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from redis_ha.cluster.changing import data_files
-from redis_ha.cluster.reading import config_file, query
+from redis_ha.cluster.changing import data_files, wait
+from redis_ha.cluster.changing.gate import Intent
+from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.reading.redis_replies import memory_counted
 from redis_ha.cluster.state import RedisState, Snapshot
@@ -21,10 +22,7 @@ from redis_ha.provision.plan import has_new_port
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import MIB
-from redis_ha.wait import poll
 
-LOADING_S = 60.0
-"""How long to wait for a server to load its data before counting its keys."""
 DATABASE_SCRIPT = "provision/redis/highest-database.sh"
 REWRITE_STEP = "append-only file"
 DEFAULTS = {"databases": "16", "maxmemory": "0"}
@@ -110,7 +108,7 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
             _require_unused_databases(run, snapshot, reductions.databases)
         _require_memory(run, snapshot, {node.name for node in memory})
     except (NotApplicable, SeveralFailed):
-        for_each(started, lambda node: stored_data.stop_servers(run, node))
+        stored_data.stop_servers(run, started, Intent.DISCARD)  # their files stay as they were
         raise
     return snapshot
 
@@ -153,8 +151,7 @@ def _start_and_load(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node])
         for_each(stopped, _start_unchanged)
         run.has_changed = True
     if stopped or not has_loaded(snapshot):
-        read = partial(query.read_snapshot, run.environment)
-        snapshot = poll(read, accept=has_loaded, timeout_s=LOADING_S)
+        snapshot = wait.wait_for(run.environment, has_loaded)
     if not any(server.info.get("loading") == 0 for server in snapshot.nodes):
         raise NotApplicable(
             "no Redis has loaded its data, so the keys may not fit the new settings",

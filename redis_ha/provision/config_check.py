@@ -95,7 +95,8 @@ def _test_config(run: ScriptRun, node: Node, files: Sequence[NodeFile]) -> None:
         try:
             script.run(*options, *node.provision_flags())
         except CommandFailed as error:
-            reason = last_line(error.output).partition(": ")[2]
+            if not (reason := last_line(error.output).partition(": ")[2]):
+                raise
             raise RedisHaError(run.environment.secrets.masked(reason), node=node.name) from None
 
 

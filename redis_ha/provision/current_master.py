@@ -10,11 +10,6 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.provision import files as provision_files
 
 
-def stopped_servers(snapshot: Snapshot) -> set[tuple[str, int]]:
-    """Return the node and port of each Redis that is down and each unresponsive Sentinel."""
-    return snapshot.silent
-
-
 def find_master(environment: Environment, snapshot: Snapshot) -> str:
     """Return the name of the master for the nodes' configuration.
 

@@ -8,7 +8,8 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import gate, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.judging import guards, health
 from redis_ha.cluster.judging.guards import GuardedSet
 from redis_ha.cluster.reading import query
@@ -224,7 +225,8 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     environment = run.environment
     if choice.stops_all(snapshot):
         run.log(f"all servers stop, and start with the data of {choice.master}")
-        for_each(environment.server_nodes, lambda node: stored_data.stop_servers(run, node))
+        gate.at_once(environment, Intent.STOP_ALL, run.log, [Stop(environment.node(choice.master))])
+        stored_data.stop_servers(run, environment.server_nodes, Intent.DISCARD)
         snapshot = query.read_snapshot(environment)
     for name, file in choice.snapshots:
         if name == choice.master:

@@ -6,7 +6,8 @@ and the rest of the run starts it like any other stopped server. Its data are ke
 
 import re
 
-from redis_ha.cluster.changing import persist
+from redis_ha.cluster.changing import gate, persist
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -41,6 +42,7 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
             f"{node.address}"
         )
     if moved and not run.is_check:
+        gate.at_once(environment, Intent.REMOVAL, run.log, [*map(Stop, moved)])
         machines.stop_services(moved, run.log)
         master = current_master.find_master(environment, snapshot)
         for_each(moved, lambda node: _renew_sentinels(run, node, master))

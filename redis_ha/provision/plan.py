@@ -50,7 +50,14 @@ class Task:
 
     @property
     def restarts_redis(self) -> bool:
-        return redis.NAME in self.processes_to_restart(Then.RESTART)
+        return redis.NAME in self.restarts
+
+    @property
+    def restarts(self) -> set[str]:
+        """Return the processes that restart, also for the files of an interrupted run."""
+        files = (file for file in self.files if file.target.file.then is Then.RESTART)
+        pending = (file.processes_to_restart for file in files if file.restart_pending)
+        return set(self.processes_to_restart(Then.RESTART)).union(*pending)
 
     def split(self) -> tuple["Task", "Task"]:
         """Return the part of this task that concerns the Sentinels, and the rest."""
@@ -75,7 +82,8 @@ class Task:
 
     @property
     def changes_servers(self) -> bool:
-        return any(file.target.role.is_clustered for file in self.changed_files)
+        files = (file for file in self.files if file.differs or file.restart_pending)
+        return any(file.target.role.is_clustered for file in files)
 
     def processes_to_restart(self, then: Then) -> tuple[str, ...]:
         """Return the processes that restart, or reload, for the changed files."""
@@ -145,7 +153,7 @@ class Stage:
 
     Args:
         waits: these nodes have to be back in sync before the next stage.
-        is_rolling: the stage has a single node, which `restart.node_by_node` changes.
+        is_rolling: the stage has a single node, which `gate.one_by_one` changes.
     """
 
     tasks: tuple[Task, ...]

@@ -10,7 +10,7 @@ from redis_ha.cluster.reading import config_damage
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
-from redis_ha.provision import config_check, current_master
+from redis_ha.provision import config_check
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.scripts import ScriptRun
 
@@ -24,7 +24,7 @@ def disable_refused_lines(
     run: ScriptRun, snapshot: Snapshot, files: Mapping[str, Sequence[NodeFile]]
 ) -> dict[str, list[NodeFile]]:
     """Test the unmanaged lines of stopped servers, disable invalid ones, and return all files."""
-    stopped = current_master.stopped_servers(snapshot)
+    stopped = snapshot.silent
 
     def repaired(node: Node) -> Iterator[NodeFile]:
         for file in files[node.name]:

@@ -5,17 +5,17 @@ by node, and each node has to be back in sync before the next one changes.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
 
-from redis_ha.cluster.changing import persist, reachable, restart, wait
-from redis_ha.cluster.reading import query
+from redis_ha.cluster.changing import gate, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.judging import spare
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -26,7 +26,6 @@ from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import CONFIGURE, Role
-from redis_ha.wait import timed_out
 
 IN_PLACE = f"`{CMD} up --in-place` or `{CMD} provision --in-place` restarts it without a switchover"
 PROCESSES_STEP = "supervisord"
@@ -79,13 +78,52 @@ def install(
         return
     for is_rolling, group in groupby(stages, key=lambda stage: stage.is_rolling):
         if is_rolling:
-            _node_by_node(run, [stage.tasks[0] for stage in group], master, in_place=in_place)
-            continue
-        for stage in group:
-            _stop_for_new_ports(run, stage)
-            run.configure(stage)
-            if stage.waits:
-                _wait_ready(run.environment, stage.nodes)
+            intent = Intent.IN_PLACE if in_place else Intent.ROLLING
+            _one_by_one(run, [stage.tasks[0] for stage in group], master, intent)
+        else:
+            for stage in group:
+                _at_once(run, stage, master)
+
+
+def restarting_tasks(
+    run: ScriptRun, files: Mapping[str, list[NodeFile]], master: str
+) -> list[Task]:
+    """Return the tasks that restart a Redis or a Sentinel."""
+    return [task for task in _tasks(run, files, master) if _stop_of(run, task).servers]
+
+
+def restart_hung(run: ScriptRun, tasks: Sequence[Task], master: str) -> bool:
+    """Run the parts of tasks that restart a hung server, one at a time; return True for any."""
+    parts = (part for task in tasks for part in task.split())
+    hung = [part for part in parts if any(one.is_overdue for one in _stop_of(run, part).servers)]
+    announce_history_gap({task.node for task in hung if task.restarts_redis})
+    _one_by_one(run, hung, master, Intent.REPAIR)
+    return bool(hung)
+
+
+def _stop_of(run: ScriptRun, task: Task) -> Stop:
+    return Stop(run.environment.node(task.node), task.restarts)
+
+
+def _at_once(run: ScriptRun, stage: Stage, master: str) -> None:
+    """Run the tasks of a stage in parallel."""
+    environment = run.environment
+    installed = (task for task in stage.tasks if any(file.is_managed for file in task.files))
+    stops = {task.node: stop for task in installed if (stop := _stop_of(run, task)).servers}
+    gate.at_once(environment, Intent.IN_PLACE, run.log, [*stops.values()])
+    tasks = (_reread(run, task, master) if task.node in stops else task for task in stage.tasks)
+    stage = replace(stage, tasks=tuple(tasks))
+    _stop_for_new_ports(run, stage)
+    nodes = [environment.node(task.node) for task in stage.tasks if task.is_clustered]
+    with wait.showing_loads(environment, nodes):
+        run.configure(stage)
+    if stage.waits:
+        servers = [server for node in nodes for server in Stop(node).servers]
+        wait.require(
+            environment,
+            lambda snapshot: all(spare.works(snapshot, server) for server in servers),
+            f"{', '.join(stage.nodes)} in sync again",
+        )
 
 
 def _stop_for_new_ports(run: ScriptRun, stage: Stage) -> None:
@@ -127,49 +165,21 @@ def restart_nodes(run: ScriptRun, provider: Provider, names: Collection[str]) ->
     Raises:
         TimedOut: a Redis did not come back; the remaining nodes are unchanged.
     """
-    announce_history_gap({node.name for node in run.environment.redis_nodes} & {*names})
-    remaining = list(names)
-    while remaining:
-        snapshot = query.read_snapshot(run.environment, requires_password=False)
-        name = next((name for name in remaining if name != snapshot.master), remaining[0])
-        remaining.remove(name)
-        change = partial(_restart, run, provider, name, snapshot)
-        run.step(run.environment.node(name), PROCESSES_STEP, change)
+    environment = run.environment
+    announce_history_gap({node.name for node in environment.redis_nodes} & {*names})
+    keeping_redis = {host.spec.name for host in provider.hosts() if REDIS in host.spec.roles}
 
+    def stop_of(node: Node) -> Stop:
+        returning = {REDIS} if node.name in keeping_redis else set()  # Sentinels may need new files
+        return Stop(node, leaving={*node.servers.names} - returning)
 
-def _restart(run: ScriptRun, provider: Provider, name: str, before: Snapshot) -> None:
-    environment, node = run.environment, run.environment.node(name)
-    redis_nodes = {host.spec.name for host in provider.hosts() if REDIS in host.spec.roles}
-    persist.persist(environment, node, run.log)
-    in_place = name == before.master and not _switch_over(run, name)
-    with restart.reboot_period(environment, in_place=True) if in_place else nullcontext():
-        run.log(f"restarting {name} with its new processes")
-        provider.restart_node(name, run.log)
-        if _is_master_or_in_sync(before, name) and name in redis_nodes:
-            snapshot = wait.wait_for(environment, lambda now: _is_master_or_in_sync(now, name))
-            if not _is_master_or_in_sync(snapshot, name):
-                raise timed_out(
-                    f"{name} in sync", wait.SETTLE_S, wait.explain(environment, snapshot)
-                )
+    def restart(stop: Stop, _: str | None) -> None:
+        run.log(f"restarting {stop.name} with its new processes")
+        run.step(stop.node, PROCESSES_STEP, partial(provider.restart_node, stop.name, run.log))
 
-
-def _switch_over(run: ScriptRun, master: str) -> bool:
-    """Try a switchover. It may fail, because the Sentinels that it needs may not be running yet."""
-    if run.request.in_place or not _has_successor(run.environment, master):
-        return False
-    try:
-        run.log(str(reachable.switch_over(run.environment, None, run.log)))
-    except RedisHaError as error:
-        run.log(f"{master} restarts without a switchover: {error.diagnosis.statement}")
-        return False
-    return True
-
-
-def _is_master_or_in_sync(snapshot: Snapshot, name: str) -> bool:
-    """Return True if the Redis of a node is the master, or in sync with it."""
-    return name == snapshot.master or any(
-        server.is_in_sync for server in snapshot.nodes if server.name == name
-    )
+    intent = Intent.REPAIR_IN_PLACE if run.request.in_place else Intent.REPAIR
+    stops = [stop_of(environment.node(name)) for name in names]
+    gate.one_by_one(environment, intent, run.log, stops, restart)
 
 
 def _has_successor(environment: Environment, master: str) -> bool:
@@ -177,37 +187,27 @@ def _has_successor(environment: Environment, master: str) -> bool:
     return any(node.spec.priority for node in environment.redis_nodes if node.name != master)
 
 
-def _node_by_node(run: ScriptRun, tasks: Sequence[Task], planned: str, *, in_place: bool) -> None:
-    """Run tasks in sequence.
+def _one_by_one(run: ScriptRun, tasks: Sequence[Task], planned: str, intent: Intent) -> None:
+    """Run tasks in the order that the gate chooses.
 
     Args:
         planned: the master for which their files are rendered.
     """
-    environment = run.environment
+    by_stop = {_stop_of(run, task): task for task in tasks}
 
-    def work(node: Node, master: str) -> Snapshot:
-        for task in (task for task in tasks if task.node == node.name):
-            if task.is_master and task.restarts_redis:
-                role = "master" if node.name == master else "a replica"
-                run.log(f"{node.name} is restarted as {role}")
-            run.configure(Stage((task if master == planned else _for_master(run, task, master),)))
-        return _wait_ready(environment, [node.name])
+    def work(stop: Stop, current: str | None) -> None:
+        task, master = by_stop[stop], current or planned
+        if task.is_master and task.restarts_redis:
+            run.log(
+                f"{stop.name} is restarted as {'master' if stop.name == master else 'a replica'}"
+            )
+        run.configure(Stage((_reread(run, task, master),)))
 
-    names = dict.fromkeys(task.node for task in tasks)
-    restart.node_by_node(
-        environment,
-        map(environment.node, names),
-        work,
-        run.log,
-        master=planned,
-        keeps_redis=names.keys() - {task.node for task in tasks if task.restarts_redis},
-        in_place=in_place,
-        way_out=IN_PLACE,
-    )
+    gate.one_by_one(run.environment, intent, run.log, by_stop, work, way_out=IN_PLACE)
 
 
-def _for_master(run: ScriptRun, task: Task, master: str) -> Task:
-    """Return a task with its files for another master."""
+def _reread(run: ScriptRun, task: Task, master: str) -> Task:
+    """Return a task with its files as the servers have just saved them, for the current master."""
     files = read_files(run.environment, run.environment.nodes[task.node], master, task.roles)
     files = unmanaged.keep_unmanaged(task.files, files)
     return replace(task, files=tuple(files), is_master=task.node == master)
@@ -235,20 +235,3 @@ def _roles_by_script(roles: Sequence[Role]) -> list[tuple[Role, ...]]:
         *(tuple(role for role in active if role.configure == script) for script in scripts),
         *((role,) for role in active if role.configure == CONFIGURE),
     ]
-
-
-def _wait_ready(environment: Environment, names: list[str]) -> Snapshot:
-    """Wait until the nodes are in sync, and their Sentinels have a quorum."""
-
-    def is_ready(snapshot: Snapshot) -> bool:
-        return all(
-            server.role == "master" or server.is_in_sync
-            for server in snapshot.nodes
-            if server.name in names
-        ) and all(server.quorum_ok for server in snapshot.sentinels if server.node in names)
-
-    snapshot = wait.wait_for(environment, is_ready)
-    if not is_ready(snapshot):
-        reasons = wait.explain(environment, snapshot) or "healthy"
-        raise timed_out(f"{', '.join(names)} in sync again", wait.SETTLE_S, reasons)
-    return snapshot

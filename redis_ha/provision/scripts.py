@@ -237,7 +237,7 @@ class ScriptRun:
             for role in task.roles
             for name, content in payloads[role.name].get(node.name, {}).items()
         }
-        files = {**as_upload(task.files), **payload}
+        files = {**as_upload(task.files, keeps_current=not self.is_check), **payload}
         with uploaded(node, task.script, files, is_resumable=True) as script:
             folder = script.folder
             self._keep_replaced(node, folder, task)
@@ -296,13 +296,19 @@ def _new_packages(changed: list[str]) -> str:
     return "packages installed" if "packages" in changed else ""
 
 
-def as_upload(files: Iterable[NodeFile]) -> dict[str, bytes]:
-    """Return the files and their list for the flag `--files` of provision/common/role.sh."""
+def as_upload(files: Iterable[NodeFile], *, keeps_current: bool = False) -> dict[str, bytes]:
+    """Return the files and their list for the flag `--files` of provision/common/role.sh.
+
+    Args:
+        keeps_current: skip the correct file of a server, which may rewrite it in the meantime.
+    """
     upload, lines = {}, []
     for node_file in files:
         file, processes = node_file.target.file, ",".join(node_file.affected_processes) or "-"
+        is_kept = keeps_current and file.is_rewritten and not node_file.differs
+        then = "keep" if is_kept else file.then
         lines.append(
-            f"{node_file.path} {file.mode:o} {file.owner} {file.group} {file.then} {processes}\n"
+            f"{node_file.path} {file.mode:o} {file.owner} {file.group} {then} {processes}\n"
         )
         upload[f"role/files{node_file.path}"] = node_file.new_text.encode()
     return {"role/files.list": "".join(lines).encode(), **upload}

@@ -5,7 +5,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
 
-from redis_ha.cluster.changing import data_files, gaps, handover
+from redis_ha.cluster.changing import data_files, gaps, gate
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
@@ -136,15 +137,18 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
         run.has_changed = True
 
 
-def stop_servers(run: ScriptRun, node: Node) -> None:
-    """Stop a node's servers, the Sentinels first so that they do not start a failover."""
-    handover.keep_roles(run.environment, [node])
-    names = sorted(node.servers.names, key=lambda name: node.processes.named(name).role == "redis")
-    stop_processes(run, node, names)
+def stop_servers(run: ScriptRun, nodes: Sequence[Node], intent: Intent) -> None:
+    """Stop the servers of nodes, the Sentinels first so that they do not start a failover."""
+
+    def stop(node: Node) -> None:
+        stop_processes(run, node, sorted(node.servers.names, key=lambda name: name == redis.NAME))
+
+    gate.at_once(run.environment, intent, run.log, [*map(Stop, nodes)])
+    for_each(nodes, stop)
 
 
 def stop_processes(run: ScriptRun, node: Node, names: Sequence[str]) -> None:
-    """Stop a node's processes in this order. The next configuration step starts them again."""
+    """Stop processes that have passed the gate, in this order, until the next provisioning."""
     flags = (
         *provision_scripts.process_flags(node, tuple(names)),
         *node.provision_flags(),

@@ -8,6 +8,7 @@ from redis_ha.cluster.changing import persist, wait
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading.certificates import served_certificates
 from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import RedisState
 from redis_ha.concurrency import for_each
 from redis_ha.guard import history, mark
@@ -29,6 +30,7 @@ REPLACED = f"{DEFAULT_LAYOUT.state}/replaced"
 """The copies of the files that `provision` has replaced."""
 
 
+@patient()
 def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bool) -> None:
     """Remove the guard with its mark and history, the scripts and the drop-ins. No server restarts.
 

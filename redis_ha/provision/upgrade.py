@@ -3,8 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from redis_ha.cluster.changing import persist, restart
+from redis_ha.cluster.changing import gate, restart
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node, neighbours, uploaded
@@ -92,6 +94,7 @@ def neighbour_warnings(environment: Environment, todo: Todo) -> Iterator[str]:
         )
 
 
+@patient()
 def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None:
     """Upgrade these nodes: first any that are down, then the replicas, then the master.
 
@@ -101,23 +104,25 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
     """
     if not todo:
         return
-    snapshot = query.read_snapshot(environment)
-    down = {server.name for server in snapshot.nodes if server.role == "down"}
-    down |= {server.node for server in snapshot.sentinels if server.error}
     nodes = [environment.nodes[name] for name in todo]
+    restart.restart_hung(environment, nodes, log)
+    snapshot = query.read_snapshot(environment)
+    down = {name for name, _ in snapshot.silent}
     broken = [node for node in nodes if node.name in down]
     healthy = [node for node in nodes if node.name not in down]
 
     def upgrade(node: Node) -> None:
-        persist.persist(environment, node, log)
         with node.journaled("upgrade", ""), uploaded(node, SCRIPT) as script:
             provision_scripts.run_script(node, script, _processes(node), on_step)
 
+    def repair(stop: Stop, _: str | None) -> None:
+        broken.remove(stop.node)
+        with restart.report_remaining_nodes(stop.node, [*broken, *healthy]):
+            upgrade(stop.node)
+        log(f"{stop.name} was down and is upgraded")
+
     # An earlier upgrade may have broken these nodes, and the others need a healthy set.
-    for number, node in enumerate(broken, 1):
-        with restart.report_remaining_nodes(node, [*broken[number:], *healthy]):
-            upgrade(node)
-        log(f"{node.name} was down and is upgraded")
+    gate.one_by_one(environment, Intent.REPAIR, log, map(Stop, broken), repair)
     restart.change_rolling(environment, healthy, upgrade, log)
 
 

@@ -64,7 +64,7 @@ def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> 
             [Diagnosis("there is no master yet", kind=Kind.NO_MASTER)],
         )
     # All later queries go to servers that have answered.
-    patient = client.patient(environment)
+    patient = client.with_long_timeout(environment)
     if environment.choice.name == EXISTING or not running:
         return judge_guarded(patient, guards.read_guarded(patient, read_snapshot()))
     return _judge_nodes(patient.without(environment.nodes.keys() - running), read_snapshot)
@@ -75,11 +75,11 @@ def _with_second_try(environment: Environment, read: Callable[[Environment], Sna
     start_s, snapshot = now_s(), read(environment)
     if all(sentinel.error for sentinel in snapshot.sentinels):
         doubtful = {node for node, _ in snapshot.silent} - snapshot.stopped
-        return read(client.patient(environment)) if doubtful else snapshot
+        return read(client.with_long_timeout(environment)) if doubtful else snapshot
     if not witnesses.unreachable(witnesses.with_unreachable(snapshot, snapshot.stopped)):
         return snapshot
     pause_until(start_s + witnesses.NOTICED_S)  # the server may have frozen just now
-    return read(client.patient(environment))
+    return read(client.with_long_timeout(environment))
 
 
 def _judge_existing(environment: existing.ExistingSet, snapshot: Snapshot | None) -> Verdict:
@@ -88,7 +88,9 @@ def _judge_existing(environment: existing.ExistingSet, snapshot: Snapshot | None
         environment, lambda via: existing.read_snapshot(cast("existing.ExistingSet", via))
     )
     found = _judge(
-        client.patient(environment), Failover(snapshot), partial(existing.diagnose, environment)
+        client.with_long_timeout(environment),
+        Failover(snapshot),
+        partial(existing.diagnose, environment),
     )
     return replace(found, findings=[*map(existing.by_hand, found.findings)])
 

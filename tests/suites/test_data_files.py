@@ -19,7 +19,7 @@ import pytest
 from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.judging import guards, storage
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import patient, redis_client, send
+from redis_ha.cluster.reading.client import redis_client, send, with_long_timeout
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.guard import disk
 from redis_ha.provision.files import DATA
@@ -55,7 +55,7 @@ def nodes(request, tmp_path_factory):
 
 
 def client_of(nodes, node):
-    return redis_client(patient(nodes.environment), node)
+    return redis_client(with_long_timeout(nodes.environment), node)
 
 
 def master(nodes):
@@ -86,8 +86,8 @@ def folder_of(nodes, node):
 
 
 def findings(nodes):
-    snapshot = query.read_snapshot(patient(nodes.environment))
-    reports = guards.read_guarded(patient(nodes.environment), snapshot).reports
+    snapshot = query.read_snapshot(with_long_timeout(nodes.environment))
+    reports = guards.read_guarded(with_long_timeout(nodes.environment), snapshot).reports
     return [*storage.diagnose(snapshot, reports)]
 
 

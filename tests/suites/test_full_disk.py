@@ -9,7 +9,7 @@ import pytest
 
 from redis_ha.backup import aof
 from redis_ha.cluster.changing import wait
-from redis_ha.cluster.reading.client import patient, redis_client
+from redis_ha.cluster.reading.client import redis_client, with_long_timeout
 from redis_ha.provision.files import DATA
 from redis_ha.roles import aof_repair
 from redis_ha.wait import now_s, pause_until, wait_until
@@ -53,7 +53,7 @@ def master(nodes):
 
 @contextmanager
 def client_of(nodes, node=None):
-    with redis_client(patient(nodes.environment), node or master(nodes)) as client:
+    with redis_client(with_long_timeout(nodes.environment), node or master(nodes)) as client:
         yield client
 
 

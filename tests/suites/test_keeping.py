@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from redis_ha import proc
-from redis_ha.cluster.changing import persist, restart, switchover, wait
+from redis_ha.cluster.changing import gate, restart, switchover, wait
 from redis_ha.cluster.reading import config_file, query
 from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.errors import RedisHaError
@@ -67,7 +67,7 @@ def provision_with_switchover(environment: Environment, log: list[str]) -> None:
 
 
 def down_and_up(environment: Environment, log: list[str]) -> None:
-    persist.persist_all(environment, log.append)
+    gate.at_once(environment, gate.Intent.STOP_ALL, log.append)
     environment.provider.down(purge=False)
     environment.provider.up(print)
     provision_required(ScriptRun.for_servers(environment, print))

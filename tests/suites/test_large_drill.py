@@ -5,7 +5,7 @@ import os
 import pytest
 
 from redis_ha.cluster.changing import wait
-from redis_ha.cluster.reading.client import patient, redis_client
+from redis_ha.cluster.reading.client import redis_client, with_long_timeout
 from redis_ha.drill.run import RECOVERY_LIMIT_S
 from redis_ha.text import MIB
 from tests.suites.support.local_set import LocalSet, started
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
 
 def fill(nodes: LocalSet, keys: int) -> None:
     """Write keys of 128 KiB that do not compress."""
-    environment = patient(nodes.environment)
+    environment = with_long_timeout(nodes.environment)
     master = environment.node(str(wait.wait_healthy(environment).master))
     with redis_client(environment, master) as client:
         for number in range(keys):

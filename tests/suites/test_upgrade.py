@@ -1,5 +1,6 @@
 """`upgrade` installs newer packages node by node, and stops at a node with a broken package."""
 
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -19,6 +20,7 @@ from redis_ha.provision.scripts import StepResult
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.machines import repack
 from tests.suites.support.server_settings import file_differences, query_all
+from tests.suites.support.stalls import stalled
 from tests.suites.support.writes_under_load import under_load
 
 pytestmark = [pytest.mark.night, pytest.mark.usefixtures("quick_sentinels")]
@@ -64,6 +66,23 @@ def test_upgrade_changes_the_master_last_and_loses_no_write(
     after = query.read_snapshot(environment)
     assert health.diagnose(after) == []
     assert after.master != before.master
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("role", "suffix"), [("master", "+ha1.0.1"), ("replica", "+ha1.0.2")])
+def test_upgrade_waits_for_stalled_servers(environment, nodes, role, suffix):
+    wait.wait_settled(environment)
+    repack(nodes, "offer", suffix)
+    todo, lines = upgrade.pending(environment), []
+
+    def run():
+        with stalled(environment, role):
+            upgrade.run(environment, todo, lambda _: None, lines.append)
+
+    writes = under_load(environment, run, "upgrade-stall")
+    assert (writes.lost, writes.verdict) == (0, "valid")
+    steps = [match[0] for line in lines if (match := re.search("is back|was down|switched", line))]
+    assert steps == ["is back", "is back", "switched", "is back"]
 
 
 @pytest.mark.timeout(900)

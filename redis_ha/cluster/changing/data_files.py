@@ -11,7 +11,7 @@ import redis
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.judging.storage import DAMAGE, FREE_SPACE, reported_damage, rewrite_shortage
-from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.client import ignoring_refusal, redis_client, send
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, TimedOut, Unreachable
@@ -97,7 +97,7 @@ def repair(client: redis.Redis, node: Node, damage: str, log: Log) -> None:
         write(client, node, REWRITE)
         if damage := find_damage(client, node):
             raise _not_written(client, node, f" ({DAMAGE[damage]} even after a rewrite)")
-    except (redis.RedisError, TimedOut) as error:  # callers would stop a server that is silent
+    except (redis.RedisError, TimedOut) as error:  # the gate would stop a server that hangs
         problem = f"{DAMAGE[damage]}, and their rewrite did not finish, so Redis keeps running"
         raise CheckFailed(
             f"{problem}: {error}", node=node.name, fix="run the command again"
@@ -141,12 +141,15 @@ def _inspect_files(client: redis.Redis, node: Node, info: storage.Info, report: 
         return storage.MISSING
     folder = PurePosixPath(settings["dir"], settings["appenddirname"])
     path = str(folder / f"{settings['appendfilename']}.manifest")
-    with suppress(RedisHaError, OSError):  # no access to the node: rely on its guard
+    try:
         manifest = node.read(path)[path] or ""
         files = [str(folder / name) for name, _, _ in disk.parse_manifest(manifest)]
         sizes = node.run("stat", "-Lc", "%s", *files, sudo=True, check=False).stdout.split()
-        return storage.find_damage(info, manifest, [*map(int, sizes)], report.trimmed)
-    return ""
+    except (RedisHaError, OSError) as error:
+        if report is NO_REPORT and not isinstance(error, Unreachable):
+            raise
+        return ""  # no access to the files: rely on the guard's check
+    return storage.find_damage(info, manifest, [*map(int, sizes)], report.trimmed)
 
 
 def _guard_report(client: redis.Redis) -> Report:
@@ -163,10 +166,9 @@ def prepare_stop(environment: Environment, node: Node, log: Log) -> None:
 
     Raises:
         CheckFailed: it cannot write them.
+        NoAnswer: it does not answer.
     """
-    if node not in environment.redis_nodes:
-        return
-    with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
+    with ignoring_refusal(), redis_client(environment, node) as client:
         if client.config_get(APPEND_ONLY)[APPEND_ONLY] == "yes":
             return
         if not node.servers.adopted:

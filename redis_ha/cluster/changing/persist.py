@@ -4,22 +4,28 @@ ACL users and settings may exist only in memory. CONFIG REWRITE saves them to a 
 SENTINEL FLUSHCONFIG to a Sentinel's, and ACL SAVE writes the users to an ACL file. A rewrite drops
 lines that the server has not read yet, so these are restored. Data may exist only in memory too, if
 an operator has turned the append-only file off. The same holds if that file is incomplete, or has
-half a transaction. Every planned restart calls `persist` first.
+half a transaction. The gate calls `persist` before every planned stop.
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 
 import redis
 
 from redis_ha.cluster.changing import data_files, gaps
 from redis_ha.cluster.reading import acl, config_file
-from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
+from redis_ha.cluster.reading.client import (
+    Server,
+    ignoring_refusal,
+    is_refusal,
+    redis_client,
+    send,
+    server_connection,
+)
 from redis_ha.cluster.reading.config_file import Key
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, Unreachable, Unwritable
+from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, Unwritable
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
@@ -226,61 +232,59 @@ class ServerConfig:
         return f"{self.node.name}: {self.process.name}"
 
 
-def persist(environment: Environment, node: Node, log: Log) -> list[str]:
-    """Save the configuration that the servers of a node have only in memory.
+def persist(environment: Environment, target: Server, log: Log) -> list[str]:
+    """Save the configuration that a server has only in memory.
 
     The value in the file wins over one that was set at run time. The log shows both.
 
     Returns the names of the saved users and settings, without values.
 
     Raises:
-        ServerRefused, Unwritable: a server cannot save it.
+        NoAnswer: it does not answer.
+        ServerRefused, Unwritable: it cannot save the configuration.
         CheckFailed: a Redis cannot write its data.
-        RedisHaError: a server and its ACL file have different users: saving would lose some.
+        RedisHaError: it has other users than its ACL file: saving would lose some.
     """
-    return [name for process in node.servers for name in _persist(environment, node, process, log)]
-
-
-def persist_all(environment: Environment, log: Log) -> None:
-    """Prepare all nodes in parallel for a stop; log configuration that cannot be saved.
-
-    Raises:
-        CheckFailed: a Redis cannot write its data.
-    """
-
-    def save(node: Node) -> None:
-        try:
-            persist(environment, node, log)
-        except CheckFailed:
-            raise
-        except RedisHaError as error:
-            log(f"{error}; {NOT_SAVED}")
-        data_files.prepare_stop(environment, node, log)
-
-    for_each(environment.server_nodes, save)
-
-
-def _persist(environment: Environment, node: Node, process: Process, log: Log) -> list[str]:
-    server = None
+    node, server = target.node, None
     try:
-        with _connected(environment, node, process) as client:
-            if process.role == REDIS:
+        with server_connection(environment, target) as client:
+            if target.role == REDIS:
                 data_files.repair_if_damaged(client, node, log)
-            server = _read_server(node, process, client)
+            server = _read_server(node, target.process, client)
             save = _save_redis if server.settings else _save_sentinel
             if gaps.exist(node, server.settings, log):
                 gaps.close(environment, node, log)
             saved = list(save(server, log))
     except (ServerRefused, Unreachable) as error:
-        if server:
+        if server or not is_refusal(error):
             raise
-        # A server that does not answer is restarted anyway: that may repair it.
-        if isinstance(error, ServerRefused) or node.units.is_active(process.name):
-            log(f"{error}; {NOT_SAVED}")
+        log(f"{error}; {NOT_SAVED}")  # it refuses this tool, and a restart may repair that
         return []
     if saved:
         log(f"{server.name}: saved {', '.join(saved)}, which existed only in memory")
     return saved
+
+
+def rewrite_only(environment: Environment, server: Server) -> None:
+    """Save the settings of a Redis with the one command that the Sentinels' user has for that.
+
+    Raises:
+        NoAnswer, ServerRefused, Unwritable: as for `persist`.
+    """
+    if server.role == REDIS:  # a Sentinel saves its settings by itself
+        with server_connection(environment, server) as client:
+            rewrite_config(client, {}, server.node)
+
+
+def data_only(environment: Environment, server: Server, log: Log) -> None:
+    """Repair the append-only files of a Redis, and leave its configuration as it is.
+
+    Raises:
+        NoAnswer, CheckFailed: as for `persist`.
+    """
+    if server.role == REDIS:
+        with ignoring_refusal(), server_connection(environment, server) as client:
+            data_files.repair_if_damaged(client, server.node, log)
 
 
 def _read_server(node: Node, process: Process, client: redis.Redis) -> ServerConfig:
@@ -413,11 +417,3 @@ def _require_users(server: ServerConfig) -> None:
             f"`aclfile` was changed in {server.path}, and {path or 'it'} does not have them",
             node=server.node.name,
         )
-
-
-def _connected(
-    environment: Environment, node: Node, process: Process
-) -> AbstractContextManager[redis.Redis]:
-    if process.role == REDIS:
-        return redis_client(environment, node)
-    return sentinel_connection(environment, node, process.port or 0)

@@ -1,106 +1,47 @@
-"""Restart nodes and reset Sentinels without an outage: the cluster is healthy before each step.
+"""Restart nodes and reset Sentinels without an outage: the set is healthy before each step."""
 
-With `master-reboot-down-after-period` Sentinels replace a master that was restarted after a crash
-and still loads its data. A restart of all nodes sets the period to 0 on every Sentinel first: then
-they wait for the master.
-"""
-
-from collections.abc import Callable, Collection, Iterable, Iterator
-from contextlib import ExitStack, contextmanager, nullcontext
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 
-from redis_ha.cluster.changing import data_files, handover, periods, persist, switchover, wait
+from redis_ha.cluster.changing import gate, periods, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.reboot_period import reboot_period
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.judging.old_votes import sentinels_with_old_votes
-from redis_ha.cluster.reading import config_file, peers
-from redis_ha.cluster.reading.sentinel import send_to_all, sentinel_client
+from redis_ha.cluster.reading import peers, query
+from redis_ha.cluster.reading.patience import patient
+from redis_ha.cluster.reading.sentinel import sentinel_client
 from redis_ha.cluster.state import SentinelState, Snapshot
-from redis_ha.concurrency import for_each, run_each
+from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.journal import ActiveChange
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
 from redis_ha.roles.process import killed_message
 
-NodeWork = Callable[[Node, str], Snapshot]
-"""Changes a node, given the name of the master. Returns the state once the node is back."""
-
-
-def node_by_node(
-    environment: Environment,
-    nodes: Iterable[Node],
-    work: NodeWork,
-    log: Log,
-    *,
-    master: str,
-    keeps_redis: Collection[str] = (),
-    in_place: bool = False,
-    way_out: str = "",
-) -> None:
-    """Change nodes in sequence, the master last. A switchover makes it a replica first.
-
-    If a failover happens meanwhile, the new master comes last.
-
-    Args:
-        master: the master at the start.
-        keeps_redis: the nodes whose Redis keeps running; they need no switchover.
-        in_place: the master stays master, and the Sentinels wait for it.
-        way_out: what to do after a failed switchover, for the message.
-
-    Raises:
-        CheckFailed: the switchover failed; only the old master is unchanged.
-    """
-    remaining, snapshot = list(nodes), None
-    while remaining:
-        node = next((node for node in remaining if node.name != master), remaining[0])
-        remaining.remove(node)
-        stops_master = node.name == master and node.name not in keeps_redis
-        if stops_master and not in_place:
-            master = _switch_over(environment, node, snapshot, log, way_out)
-        is_master_down = stops_master and in_place
-        with reboot_period(environment, in_place=True) if is_master_down else nullcontext():
-            snapshot = work(node, master)
-        master = snapshot.master or master
-
-
-def _switch_over(
-    environment: Environment, master: Node, snapshot: Snapshot | None, log: Log, way_out: str
-) -> str:
-    """Make another node master, and return its name."""
-    persist.persist(environment, master, log)  # a switchover saves, but logs nothing
-    try:
-        result = switchover.switch_over(environment, snapshot=snapshot)
-    except RedisHaError as error:
-        problem = f"stopped before {master.name}: the switchover failed: {error}"
-        kind = CheckFailed if isinstance(error, CheckFailed) else RedisHaError  # its exit status
-        raise kind(problem, fix=way_out) from None
-    log(str(result))
-    return result.new_master
-
 
 def change_rolling(
     environment: Environment, nodes: Collection[Node], change: Callable[[Node], None], log: Log
 ) -> None:
-    """Change nodes of a healthy cluster with `node_by_node`; it is healthy again after each.
+    """Change the nodes of a healthy set one by one; it is healthy again after each.
 
     Raises:
-        CheckFailed: the cluster is not healthy at the start, or a node did not come back; the
+        CheckFailed: the set is not healthy at the start, or a node did not come back; the
             remaining nodes are unchanged.
     """
     remaining = list(nodes)
 
-    def work(node: Node, master: str) -> Snapshot:
-        remaining.remove(node)
+    def work(stop: Stop, master: str | None) -> None:
+        remaining.remove(stop.node)
         remaining.sort(key=lambda other: other.name == master)
-        with report_remaining_nodes(node, remaining):
-            change(node)
-            snapshot = wait.wait_settled(environment)
-        log(f"{node.name} is back")
-        return snapshot
+        with report_remaining_nodes(stop.node, remaining):
+            change(stop.node)
+            wait.wait_settled(environment)
+        log(f"{stop.name} is back")
 
-    master = health.require_master(wait.wait_settled(environment))
-    node_by_node(environment, nodes, work, log, master=master)
+    wait.wait_settled(environment)
+    gate.one_by_one(environment, Intent.ROLLING, log, map(Stop, nodes), work)
 
 
 @contextmanager
@@ -119,6 +60,7 @@ def report_remaining_nodes(node: Node, remaining: Collection[Node]) -> Iterator[
         raise CheckFailed(f"stopped at {node.name}: {error}{unchanged}") from None
 
 
+@patient()
 def restart_all(environment: Environment, log: Log = no_log) -> None:
     """Restart all nodes in parallel; writes fail meanwhile.
 
@@ -127,111 +69,44 @@ def restart_all(environment: Environment, log: Log = no_log) -> None:
             server was restarted.
         TimedOut: the cluster did not get healthy again.
     """
-    for_each(environment.server_nodes, lambda node: _prepare(environment, node, log))
-    handover.keep_roles(environment, environment.redis_nodes)
+    nodes = environment.server_nodes
+    restart_hung(environment, nodes, log)  # or writes would fail until they are killed
+    gate.at_once(environment, Intent.RESTART_ALL, log)
     with reboot_period(environment):
-        for_each(environment.server_nodes, lambda node: _restart(environment, node, log))
+        with wait.showing_loads(environment, nodes):
+            for_each(nodes, lambda node: _restart(environment, Stop(node), log))
         wait.wait_healthy(environment)
     periods.shorten(environment)
 
 
+@patient()
 def restart_rolling(environment: Environment, log: Log) -> None:
     """Restart the replicas one by one, then do a switchover and restart the old master.
 
     Raises:
         CheckFailed: as for `change_rolling`.
     """
-
-    def restart(node: Node) -> None:
-        persist.persist(environment, node, log)
-        _restart(environment, node, log)
-
-    change_rolling(environment, environment.server_nodes, restart, log)
+    nodes = environment.server_nodes
+    restart_hung(environment, nodes, log)
+    change_rolling(environment, nodes, lambda node: _restart(environment, Stop(node), log), log)
     periods.shorten(environment)
 
 
-def _prepare(environment: Environment, node: Node, log: Log) -> None:
-    persist.persist(environment, node, log)
-    data_files.prepare_stop(environment, node, log)
+def restart_hung(environment: Environment, nodes: Collection[Node], log: Log) -> None:
+    """Wait for silent servers, and restart the hung ones of these nodes, one at a time."""
+    query.read_snapshot(environment, requires_password=False)
+    hung = (server for server in gate.overdue(environment) if server.node in nodes)
+    stops = [Stop(server.node, [server.process.name]) for server in hung]
+    gate.one_by_one(
+        environment, Intent.REPAIR, log, stops, lambda stop, _: _restart(environment, stop, log)
+    )
 
 
-def _restart(environment: Environment, node: Node, log: Log) -> None:
-    for process in node.servers.names:
-        with environment.journal.during("restart", node.name, process):
-            if node.units.restart(process):
-                log(killed_message(f"{node.name}: {process}"))
-
-
-REBOOT_KIND = "reboot-period"
-PERIOD = "master-reboot-down-after-period"
-REBOOT_WAITS = 0
-"""The period with which Sentinels wait until a master has loaded its data."""
-DOWN_AFTER = "down-after-milliseconds"
-IN_PLACE_MS = 60_000
-"""How long a master may be down during an in-place restart. Redis has 30 s to stop."""
-
-
-@contextmanager
-def reboot_period(environment: Environment, *, in_place: bool = False) -> Iterator[None]:
-    """Make Sentinels wait for a master that restarts; restore their periods afterwards.
-
-    A Sentinel that does not answer has no vote. If its periods cannot be restored, the entry stays
-    in the journal, and the next `up` does it.
-
-    Args:
-        in_place: the master must stay master, even if its restart takes longer than
-            `down-after-milliseconds`.
-    """
-    sentinel = environment.topology.sentinel
-    if not sentinel.reboot_ms and not in_place:
-        yield
-        return
-    nodes = environment.sentinel_nodes
-    down_after_ms = max(IN_PLACE_MS, sentinel.down_after_ms) if in_place else sentinel.down_after_ms
-    with ExitStack() as stack:
-        changes = {node.name: environment.journal.begin(REBOOT_KIND, node.name) for node in nodes}
-        stack.callback(_restore_periods, environment, changes)
-        run_each(nodes, lambda node: set_periods(environment, node, REBOOT_WAITS, down_after_ms))
-        yield
-
-
-def _restore_periods(environment: Environment, changes: dict[str, ActiveChange]) -> None:
-    results = run_each(environment.sentinel_nodes, lambda node: restore_period(environment, node))
-    for name, change in changes.items():
-        if not isinstance(results[name], RedisHaError):
-            change.end()
-
-
-def restore_period(environment: Environment, node: Node) -> None:
-    """Set the Sentinels of a node to the inventory's periods again.
-
-    Raises:
-        RedisHaError: one does not answer, or refuses.
-    """
-    sentinel = environment.topology.sentinel
-    set_periods(environment, node, sentinel.reboot_ms, sentinel.down_after_ms)
-
-
-def set_periods(environment: Environment, node: Node, reboot_ms: int, down_after_ms: int) -> None:
-    """Set the periods on every Sentinel of a node, which saves them to its file.
-
-    Raises:
-        RedisHaError: one does not answer, or refuses.
-    """
-    periods = (PERIOD, str(reboot_ms), DOWN_AFTER, str(down_after_ms))
-    send_to_all(environment, node, "SET", environment.topology.sentinel.master_name, *periods)
-
-
-def reboot_period_changed(environment: Environment, node: Node) -> bool:
-    """Return True if a Sentinel's file on a node has a different period than the inventory.
-
-    No Sentinel command shows the period.
-    """
-    expected = str(environment.topology.sentinel.reboot_ms)
-    key = ("sentinel", PERIOD, environment.topology.sentinel.master_name)
-    paths = [node.path(process.config) for process in node.processes.of("sentinel")]
-    files = [config_file.parse_config(text or "") for text in node.read(*paths).values()]
-    return any(" ".join(file.get(key, (("0",),))[-1]) != expected for file in files)
+def _restart(environment: Environment, stop: Stop, log: Log) -> None:
+    for process in (server.process.name for server in stop.servers):
+        with environment.journal.during("restart", stop.name, process):
+            if stop.node.units.restart(process):
+                log(killed_message(f"{stop.name}: {process}"))
 
 
 CALM = ("master",)

@@ -21,7 +21,7 @@ import redis
 
 from redis_ha.cluster.changing import data_files, handover, persist, wait
 from redis_ha.cluster.reading import client as cluster_client
-from redis_ha.cluster.reading import logs, peers
+from redis_ha.cluster.reading import logs, patience, peers
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.sentinel import SentinelClient, sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
@@ -297,6 +297,7 @@ def _switch_once(
     if first is None:
         raise CheckFailed(NONE_AGREES)
     with (
+        patience.suspended(),  # a late request would outlast the pause of writes
         environment.journal.during("switchover", old.name, new.name),
         _connected(environment, old) as old_client,
         _connected(environment, new) as new_client,

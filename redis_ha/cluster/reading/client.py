@@ -3,18 +3,28 @@
 import re
 import socket
 import ssl
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, cast
 
 import redis
 from redis.backoff import NoBackoff
+from redis.client import Pipeline
 from redis.retry import Retry
 
+from redis_ha import debug
+from redis_ha.cluster.reading import patience
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import Diagnosis, RedisHaError, ServerRefused, Unreachable, WrongPassword
+from redis_ha.errors import (
+    Diagnosis,
+    NoAnswer,
+    RedisHaError,
+    ServerRefused,
+    Unreachable,
+    WrongPassword,
+)
 from redis_ha.guard.view import NAME as GUARDS
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
@@ -22,6 +32,7 @@ from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Connect, Environment
 from redis_ha.places import CMD
 from redis_ha.providers import routes
+from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.text import bracketed, endpoint
@@ -191,17 +202,46 @@ TWO_WORDS = frozenset({"ACL", "CLIENT", "CONFIG", "FUNCTION", "SCRIPT", "SENTINE
 """Commands with a subcommand."""
 
 
+def _command_name(args: Sequence[object]) -> str:
+    """Return a command without its arguments, which may be passwords, keys or values."""
+    words = " ".join(map(str, args[:2])).split()
+    return " ".join(words[: 2 if words[0] in TWO_WORDS else 1])
+
+
+def _endpoint(client: redis.Redis) -> str:
+    options = client.connection_pool.connection_kwargs
+    return endpoint(options["host"], options["port"])
+
+
+class LoggingPipeline(Pipeline):
+    """Writes its commands to the debug log."""
+
+    def execute(self, raise_on_error: bool = True) -> list[Any]:
+        """Send the commands, and return their replies."""
+        names = dict.fromkeys(_command_name(args) for args, _ in self.command_stack)
+        with debug.timed(_endpoint(self), ", ".join(names)) as call:
+            replies = super().execute(raise_on_error)
+            errors = (debug.describe(reply) for reply in replies if isinstance(reply, Exception))
+            call.outcome = next(errors, call.outcome)
+            return replies
+
+
 class RememberingClient(redis.Redis):
-    """Remembers its last command for error messages."""
+    """Remembers its last command for error messages, and writes all to the debug log."""
 
     last_command = ""
     """Empty before the first command and for a pipeline, whose errors include the command."""
 
     def execute_command(self, *args: Any, **options: Any) -> Any:
-        """Send a command. Remember only its name, because an argument may be a password."""
-        words = " ".join(map(str, args)).split()
-        self.last_command = " ".join(words[: 2 if words[0] in TWO_WORDS else 1])
-        return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
+        """Send a command."""
+        self.last_command = _command_name(args)
+        with debug.timed(_endpoint(self), self.last_command) if debug.is_on() else nullcontext():
+            return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
+
+    def pipeline(self, transaction: bool = True, shard_hint: Any = None) -> Pipeline:
+        """Return a new pipeline."""
+        kind = LoggingPipeline if debug.is_on() else Pipeline
+        return kind(self.connection_pool, self.response_callbacks, transaction, shard_hint)
 
     def connect_error(self) -> str | None:
         """Return the error with which its server closes new connections, None without one."""
@@ -217,6 +257,7 @@ class ServerConnection(redis.Connection):
             connection without TLS.
         may_be_plain: the server may not use TLS yet.
         others: the logins to try if the server refuses the first one.
+        silence: decides whether to keep waiting after a timeout; None to give up.
     """
 
     def __init__(
@@ -225,10 +266,12 @@ class ServerConnection(redis.Connection):
         tls: ssl.SSLContext | None = None,
         may_be_plain: bool = False,
         others: tuple[Account, ...] = (),
+        silence: patience.Silence | None = None,
         **options: Any,
     ) -> None:
         super().__init__(**options)  # type: ignore[no-untyped-call]
         self._tls, self._may_be_plain, self._others = tls, may_be_plain, list(others)
+        self._silence = silence
 
     def _connect(self) -> socket.socket:
         connection = self._open()
@@ -262,13 +305,45 @@ class ServerConnection(redis.Connection):
                     raise
                 login = self._others.pop(0)
                 self.username, self.password = login.user or None, login.password
+            except redis.TimeoutError:
+                if not (self._silence and self._silence.keeps_waiting()):
+                    raise
+                self.socket_connect_timeout = PATIENT_S  # a handshake starts again each time
             else:
                 return
+
+    def read_response(self, *args: Any, **options: Any) -> Any:
+        """Read a reply. In a patient command, a timeout keeps the connection and tries again."""
+        if self._silence is None:
+            return super().read_response(*args, **options)
+        read = partial(super().read_response, *args, **options | {"disconnect_on_error": False})
+        try:
+            return _read_patiently(read, self._silence)
+        except BaseException as error:
+            if not isinstance(error, redis.ResponseError):
+                self.disconnect()  # type: ignore[no-untyped-call]
+            raise
 
     def on_connect_check_health(self, check_health: bool = True) -> None:
         """Log in, then switch to the timeout for commands."""
         super().on_connect_check_health(check_health)
         cast("socket.socket", self._sock).settimeout(self.socket_timeout)
+
+
+def _read_patiently(read: Callable[[], Any], silence: patience.Silence) -> Any:
+    while True:
+        try:
+            reply = read()
+        except redis.TimeoutError:
+            if not silence.keeps_waiting():
+                raise
+        except redis.RedisError as error:
+            if server_reply(error) is not None:  # an error reply is an answer
+                silence.end()
+            raise
+        else:
+            silence.end()
+            return reply
 
 
 def _speaks_plain(connection: socket.socket) -> bool:
@@ -304,6 +379,7 @@ def connect(
     others: tuple[Account, ...] = (),
     tls: ssl.SSLContext | None = None,
     may_be_plain: bool = False,
+    silence: patience.Silence | None = None,
 ) -> RememberingClient:
     """Return a client that does not retry and waits for a reply for `timeout_s` at most.
 
@@ -313,6 +389,7 @@ def connect(
         others: more logins, for a server that refuses the first one.
         tls: None for connections without TLS.
         may_be_plain: with `tls`, also accept a server without it.
+        silence: lets it wait longer for a server that is known to run.
     """
     client = RememberingClient(
         host=address,
@@ -331,12 +408,12 @@ def connect(
         single_connection_client=False,
     )
     client.connection_pool.connection_class = ServerConnection
-    more = {"others": others, "tls": tls, "may_be_plain": may_be_plain}
+    more = {"others": others, "tls": tls, "may_be_plain": may_be_plain, "silence": silence}
     client.connection_pool.connection_kwargs.update(more)
     return client
 
 
-def patient(environment: Environment) -> Environment:
+def with_long_timeout(environment: Environment) -> Environment:
     """Return the environment with `PATIENT_S` as the time limit of its connections."""
     return environment.with_connect(partial(environment.connect or connect, timeout_s=PATIENT_S))
 
@@ -357,6 +434,20 @@ class Server:
     @property
     def name(self) -> str:
         return self.node.name if self.role == REDIS else f"Sentinel {self.node.name}:{self.port}"
+
+    @property
+    def process(self) -> Process:
+        return next(process for process in self.node.servers if process.port == self.port)
+
+    @property
+    def silence(self) -> patience.Silence | None:
+        """Return the record of its missing replies; None unless the command is patient."""
+        return patience.silence_of(self.name, self.node, self.port)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Return True if this command has stopped waiting for its reply."""
+        return bool(self.silence and self.silence.is_overdue)
 
 
 def all_servers(environment: Environment) -> list[Server]:
@@ -384,10 +475,12 @@ def answering_servers(environment: Environment, snapshot: Snapshot) -> list[Serv
 
 
 def server_connection(
-    environment: Environment, server: Server
+    environment: Environment, server: Server, **more: Any
 ) -> AbstractContextManager[redis.Redis]:
-    """Connect to a server; errors as for `connection`."""
-    options = environment.client_options(server.role)
+    """Connect to a server; options and errors as for `connection`."""
+    options = {**more, **environment.client_options(server.role)}
+    if silence := server.silence:
+        options["silence"] = silence
     return connection(
         server.name, server.node.address, server.port, via=environment.connect, **options
     )
@@ -397,9 +490,8 @@ def redis_client(
     environment: Environment, node: Node, *, name: str | None = OWN_NAME, database: int = 0
 ) -> AbstractContextManager[redis.Redis]:
     """Connect to the Redis of a node; arguments and errors as for `connection`."""
-    options = {"name": name, "database": database, **environment.client_options("redis")}
-    port = environment.redis_port(node)
-    return connection(node.name, node.address, port, via=environment.connect, **options)
+    server = Server(node, REDIS, environment.redis_port(node))
+    return server_connection(environment, server, name=name, database=database)
 
 
 def sentinel_connection(
@@ -435,9 +527,33 @@ def connection(
     try:
         yield client
     except redis.RedisError as error:
-        raise _converted(error, client, with_address(server, address, port)) from None
+        if (silence := options.get("silence")) and _was_closed(error):
+            silence.interruptions += 1
+        raise _converted(error, client, with_address(server, address, port)) from error
     finally:
         client.close()
+
+
+def is_refusal(error: RedisHaError) -> bool:
+    """Return True if a server has answered, but this tool cannot use it or cannot trust it."""
+    is_about_server = isinstance(error, Unreachable) and bool(error.diagnosis.server)
+    return isinstance(error, ServerRefused) or (is_about_server and not isinstance(error, NoAnswer))
+
+
+@contextmanager
+def ignoring_refusal() -> Iterator[None]:
+    """End a block quietly at such an answer. A missing answer remains an error."""
+    try:
+        yield
+    except RedisHaError as error:
+        if not is_refusal(error):
+            raise
+
+
+def _was_closed(error: redis.RedisError) -> bool:
+    """Return True if a server has closed a connection, as each does after a change of master."""
+    is_refused = isinstance(error.__context__, ConnectionRefusedError)
+    return isinstance(error, redis.ConnectionError) and not (is_refused or server_reply(error))
 
 
 def _converted(error: redis.RedisError, client: RememberingClient, server: str) -> RedisHaError:
@@ -450,7 +566,8 @@ def _converted(error: redis.RedisError, client: RememberingClient, server: str) 
     if reply is None:
         reason = re.sub(r" \(_ssl\.c:\d+\)", "", str(error)).rstrip(".").split(". ")[-1]
         kind = Kind.UNTRUSTED if UNTRUSTED.search(str(error)) else Kind.DOWN
-        return Unreachable(Diagnosis(f"does not answer: {reason}", server, kind=kind))
+        failure = NoAnswer if kind is Kind.DOWN else Unreachable
+        return failure(Diagnosis(f"does not answer: {reason}", server, kind=kind))
     if UNPROTECTED in reply:
         return Unreachable("does not require a password: it is not provisioned yet", server=server)
     return server_error(server, client.last_command, reply)

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from redis_ha.cluster.reading.redis_replies import replica_entries
 from redis_ha.cluster.state import IN_SYNC_BYTES, Snapshot
 from redis_ha.progress import Progress
 
@@ -53,11 +54,10 @@ def of_server(name: str, info: Info) -> Iterator[Progress]:
 
 def full_syncs(master: Info) -> dict[str, str]:
     """Return the state of each replica that has not loaded a master's snapshot yet, by address."""
-    entries = (master.get(f"slave{number}") for number in range(master.get("connected_slaves", 0)))
     return {
         entry["ip"]: entry["state"]
-        for entry in filter(None, entries)
-        if entry["state"] != "online" or entry["offset"] == 0 < master["master_repl_offset"]
+        for entry in replica_entries(master)
+        if entry["state"] != "online" or entry.get("offset") == 0
     }
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from redis_ha import version
-from redis_ha.cluster.reading import acl, maintenance, peers, redis_replies
+from redis_ha.cluster.reading import acl, maintenance, patience, peers, phases, redis_replies
 from redis_ha.cluster.reading.client import (
     Server,
     all_servers,
@@ -26,6 +26,9 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import EXISTING
 from redis_ha.roles.users import DEFAULT, REPLICA, SENTINEL
 
+READINGS = 3
+"""The most attempts to read all servers without an interruption."""
+
 
 def read_snapshot(
     environment: Environment,
@@ -45,7 +48,7 @@ def read_snapshot(
         WrongPassword: servers refuse this environment's password.
     """
     names = frozenset(environment.nodes if running is None else running)
-    states = for_each(all_servers(environment), partial(_read_state, environment, names)).values()
+    states = _read_states(environment, names)
     nodes = [state for state in states if isinstance(state, RedisState)]
     sentinels = tuple(state for state in states if isinstance(state, SentinelState))
     _check_password(nodes, sentinels, of_all=requires_password)
@@ -58,6 +61,18 @@ def read_snapshot(
         dict(zip(SHARED_SETTINGS, watched, strict=True)),
         frozenset(environment.nodes) - names,
     )
+
+
+def _read_states(
+    environment: Environment, running: Collection[str]
+) -> list[RedisState | SentinelState]:
+    """Read all servers, and again if a patient command was held up: the other replies are old."""
+    for _ in range(READINGS):
+        interruptions = patience.interruptions()
+        states = for_each(all_servers(environment), partial(_read_state, environment, running))
+        if patience.interruptions() == interruptions:
+            break
+    return [*states.values()]
 
 
 def _check_password(*groups: Sequence[RedisState | SentinelState], of_all: bool) -> None:
@@ -133,7 +148,20 @@ def _redis_state(environment: Environment, node: Node, down: RedisState) -> Redi
         )
     except Unreachable:
         return down
+    _record_loads(environment, down, replies.info)
     return _running_state(environment, down, replies)
+
+
+def _record_loads(environment: Environment, server: RedisState, info: phases.Info) -> None:
+    """Allow a longer silence to a server that loads or syncs, and to its syncing replicas."""
+    is_loading = info.get("loading") or info.get("master_sync_in_progress")
+    syncing = phases.full_syncs(info)
+    for node in environment.redis_nodes:
+        if silence := Server(node, "redis", environment.redis_port(node)).silence:
+            if node.address in syncing or (node.name == server.name and is_loading):
+                silence.limit_s = patience.LOADING_S + phases.uncounted_s(info)
+            elif node.name == server.name:
+                silence.limit_s = patience.HUNG_S
 
 
 def _running_state(environment: Environment, down: RedisState, replies: RedisReplies) -> RedisState:

@@ -17,7 +17,8 @@ from functools import partial
 import redis
 
 from redis_ha import proc, roles
-from redis_ha.cluster.changing import persist, wait
+from redis_ha.cluster.changing import gate, persist, wait
+from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import client_address, is_client, redis_client, send
@@ -105,7 +106,7 @@ def save_changed(environment: Environment, snapshot: Snapshot) -> None:
 
 def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     """Start the servers that an interrupted change needs, and return the new snapshot."""
-    environment, stopped = run.environment, current_master.stopped_servers(snapshot)
+    environment, stopped = run.environment, snapshot.silent
     if not (environment.tls.is_changing and run.has_servers and stopped and _answering(snapshot)):
         return snapshot
     master = current_master.find_master(environment, snapshot)
@@ -272,8 +273,9 @@ def _settings(environment: Environment, node: Node, phase: TlsPhase) -> Iterator
 def _install(run: ScriptRun, node: Node, role: Role, master: str) -> None:
     """Install the files that a node's servers need after the change, which restarts them."""
     planned = run.environment.with_tls(run.environment.tls.phase.end)
-    files = provision_files.read_files(planned, node, master, [role])
     names = node.processes.of(role.name).names
+    gate.at_once(run.environment, Intent.IN_PLACE, run.log, [Stop(node, names)])
+    files = provision_files.read_files(planned, node, master, [role])
     run.configure(Stage((Task(node.name, (role,), names, tuple(files)),)))
 
 

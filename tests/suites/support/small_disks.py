@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
 from redis_ha.cluster.changing import data_files, wait
-from redis_ha.cluster.reading.client import patient, redis_client
+from redis_ha.cluster.reading.client import redis_client, with_long_timeout
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import DATA
@@ -32,7 +32,7 @@ def small_disks(
 def rewrite(environment: Environment) -> None:
     """Have each Redis rewrite its files. Only a file that a rewrite has opened can get a hole."""
     for node in environment.redis_nodes:
-        with redis_client(patient(environment), node) as client:
+        with redis_client(with_long_timeout(environment), node) as client:
             data_files.write(client, node, data_files.REWRITE)
 
 

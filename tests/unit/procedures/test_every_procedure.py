@@ -1,15 +1,20 @@
-"""What holds for every procedure: a check changes nothing, and a second run ends the first."""
+"""What holds for every procedure: a check changes nothing, and a second run finishes the first."""
 
+import random
 import re
+from collections import Counter
+from functools import partial
 
 import pytest
 
 from redis_ha import secrets
 from redis_ha.cluster.reading import query
+from redis_ha.errors import RedisHaError
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.roles.guard import NOTE
 from tests.unit.procedures.fake import tls
 from tests.unit.procedures.fake.acl import digest
+from tests.unit.procedures.fake.node import TIMED_OUT
 from tests.unit.procedures.table import (
     PROCEDURES,
 )
@@ -131,3 +136,105 @@ def test_second_run_after_ctrl_c_reaches_the_same_end(empty, procedure, interval
         empty.sleep(10)
         procedure.run(empty)
         assert end_of(empty) == end
+
+
+STALLS = (("master", 1.5), ("slave", 8), ("master", 20), ("sentinel", 8))
+"""The role of the servers that stall, and the seconds. The long stall causes a failover."""
+SAMPLE = 2
+"""The number of stalls, and of failing commands, that a pull request tries for each procedure."""
+DESTRUCTIVE = re.compile(r"\w+ (remove .*|keep data|put data back|load \d+ keys)")
+STOP = re.compile(r"\w+ stop (redis|sentinel)")
+
+
+class Reference:
+    """The undisturbed run of a procedure, with which a disturbed one is compared."""
+
+    def __init__(self, fake, procedure):
+        self.fake, self._procedure, self._start = fake, procedure, procedure.prepare(fake)
+        fake.load(self._start)
+        procedure.run(fake)
+        self.steps, self.commands = fake.world.steps, [*fake.world.node_commands]
+        self._events, self._end = [*fake.events], end_of(fake)
+
+    def load(self):
+        self.fake.load(self._start)
+        return self.fake.world
+
+    def more(self, pattern):
+        """Return the matching events that the undisturbed run does not have as often."""
+        now, then = (
+            Counter(filter(pattern.fullmatch, one)) for one in (self.fake.events, self._events)
+        )
+        return [*now - then]
+
+    def attempt(self):
+        """Run the procedure; return its error, or None."""
+        try:
+            self._procedure.run(self.fake)
+        except RedisHaError as error:
+            return error
+        return None
+
+    def assert_same_end(self, error):
+        """Repeat a failed run. The end includes the keys, which are the confirmed writes."""
+        self.fake.world.before_step, self.fake.world.failing_command = {}, None
+        while any(server.is_stalled for server in self.fake.world.servers()):
+            self.fake.sleep(4)
+        self.fake.sleep(10)
+        if error:
+            self._procedure.run(self.fake)
+        assert end_of(self.fake) == self._end
+
+
+def stall(fake, role, seconds):
+    servers = [server for server in fake.world.servers() if server.role == role]
+    for server in servers[:1] if role == "sentinel" else servers:
+        server.stall(seconds)
+
+
+def check_stall(reference, step):
+    """Neighbouring steps get different kinds of stall."""
+    role, seconds = STALLS[step % len(STALLS)]
+    print(f"{role} stalls for {seconds} s at step {step}")  # noqa: T201 - shown after a failure
+    reference.load().before_step[step] = partial(stall, reference.fake, role, seconds)
+    error = reference.attempt()
+    assert reference.more(STOP) == []
+    assert reference.more(DESTRUCTIVE) == []
+    reference.assert_same_end(error)
+
+
+def check_failure(reference, index):
+    print(f"this fails: {reference.commands[index]}")  # noqa: T201 - shown after a failure
+    reference.load().failing_command = index + 1
+    error = reference.attempt()
+    assert error is None or TIMED_OUT in str(error)
+    if "old data again" not in str(error):  # a failed restore sets the new data aside
+        assert reference.more(DESTRUCTIVE) == []
+    reference.assert_same_end(error)
+
+
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_sample_of_stalls_and_failing_commands_does_no_harm(empty, name):
+    reference, draw = Reference(empty, PROCEDURES[name]), random.Random(name).sample
+    for step in draw(range(reference.steps), SAMPLE):
+        check_stall(reference, step)
+    for index in draw(range(len(reference.commands)), SAMPLE):
+        check_failure(reference, index)
+
+
+@pytest.mark.night
+@pytest.mark.timeout(3000)
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_stall_at_any_step_does_no_harm(empty, name):
+    reference = Reference(empty, PROCEDURES[name])
+    for step in range(reference.steps):
+        check_stall(reference, step)
+
+
+@pytest.mark.night
+@pytest.mark.timeout(3000)
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_failure_of_any_node_command_does_no_harm(empty, name):
+    reference = Reference(empty, PROCEDURES[name])
+    for index in range(len(reference.commands)):
+        check_failure(reference, index)

@@ -180,7 +180,7 @@ def test_recovery_waits_for_an_overloaded_master(fake):
 def test_recovery_stops_at_a_silent_master_and_resumes(fake):
     lose_folder(fake)
     fake.after("redis3 stop redis", overload_master, fake, 3600)
-    with pytest.raises(TimedOut, match=r"redis1 accepts or refuses the login.*does not answer"):
+    with pytest.raises(TimedOut, match=r"redis1 answers on its own node, but not.*does not answer"):
         recover(fake)
     assert fake.restarts() == ["redis2", "redis3"]
 

@@ -8,7 +8,7 @@ from secrets import token_hex
 import pytest
 
 from redis_ha import recover
-from redis_ha.cluster.changing import restart
+from redis_ha.cluster.changing import reboot_period
 from redis_ha.errors import RedisHaError
 from redis_ha.faults import loading
 from redis_ha.journal import FOLDER, SURVIVES_RESTART, Change
@@ -110,7 +110,7 @@ def _set(name, value):
 
 
 def _lengthen_periods(fake):
-    restart.set_periods(fake.environment, fake.environment.node("redis1"), 0, 2000)
+    reboot_period.set_periods(fake.environment, fake.environment.node("redis1"), 0, 2000)
 
 
 CHANGES = {

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster.changing import restart
+from redis_ha.cluster.changing import reboot_period, restart
 from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed
 
@@ -20,7 +20,10 @@ def sentinel(fake, name):
 def periods(fake):
     """Return how long the Sentinels wait after a reboot, and without an answer."""
     options = (sentinel(fake, name).options for name in NAMES)
-    return {(int(values[restart.PERIOD]), int(values[restart.DOWN_AFTER])) for values in options}
+    return {
+        (int(values[reboot_period.PERIOD]), int(values[reboot_period.DOWN_AFTER]))
+        for values in options
+    }
 
 
 def test_log_names_a_killed_process(fake):
@@ -56,26 +59,26 @@ def test_failure_at_the_last_node_names_no_others(fake):
 @pytest.mark.parametrize(("in_place", "down_after_ms"), [(False, 2000), (True, 60_000)])
 def test_sentinels_wait_during_a_planned_restart(fake, in_place, down_after_ms):
     environment = fake.environment
-    with suppress(KeyboardInterrupt), restart.reboot_period(environment, in_place=in_place):
+    with suppress(KeyboardInterrupt), reboot_period.reboot_period(environment, in_place=in_place):
         assert periods(fake) == {(0, down_after_ms)}
-        assert restart.reboot_period_changed(environment, environment.node("redis1"))
+        assert reboot_period.reboot_period_changed(environment, environment.node("redis1"))
         assert len(environment.journal.every()) == 3
         raise KeyboardInterrupt
     assert periods(fake) == {(2000, 2000)}
-    assert not restart.reboot_period_changed(environment, environment.node("redis1"))
+    assert not reboot_period.reboot_period_changed(environment, environment.node("redis1"))
     assert not environment.journal.every()
 
 
 def test_journal_keeps_a_sentinel_that_does_not_answer(fake):
-    with restart.reboot_period(fake.environment):
+    with reboot_period.reboot_period(fake.environment):
         fake.machine("redis2").stop("sentinel")
     assert [change.node for change in fake.environment.journal.every().values()] == ["redis2"]
 
 
 def test_period_stays_if_the_inventory_has_none(fake):
-    off = {f"sentinel {restart.PERIOD}": "mymaster 0"}
+    off = {f"sentinel {reboot_period.PERIOD}": "mymaster 0"}
     fake.change(replace(fake.topology.sentinel, directives=off))
-    with restart.reboot_period(fake.environment):
+    with reboot_period.reboot_period(fake.environment):
         assert fake.events == []
 
 

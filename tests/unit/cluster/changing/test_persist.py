@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 import redis
 
-from redis_ha.cluster.changing import persist
+from redis_ha.cluster.changing import gate, persist
 from redis_ha.cluster.reading.config_file import MANAGED
-from redis_ha.errors import RedisHaError, ServerRefused, Unreachable, Unwritable
+from redis_ha.errors import NoAnswer, RedisHaError, ServerRefused, Unreachable, Unwritable
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.local import SupervisorUnits
 from tests.unit import builders
@@ -97,7 +97,9 @@ def environment(folders: Environment, servers: dict[str, Server]) -> Environment
 
 def save(environment: Environment, log: list[str] | None = None) -> list[str]:
     log = [] if log is None else log
-    return persist.persist(environment, environment.node("redis2"), log.append)
+    return gate.save(
+        environment, gate.Stop(environment.node("redis2")), gate.Intent.ROLLING, log.append
+    )
 
 
 def test_saved_settings_are_logged_without_values(
@@ -228,17 +230,21 @@ def test_error_if_a_changed_acl_file_lacks_users(
 @pytest.mark.parametrize(
     ("error", "is_active", "errors"),
     [
-        (Unreachable("it is silent"), False, []),
-        (Unreachable("it is silent"), True, ["it is silent; settings and users"]),
+        (NoAnswer("it is silent"), False, []),
+        (
+            Unreachable("is not trusted", server="it"),
+            True,
+            ["it is not trusted; settings and users"],
+        ),
         (
             ServerRefused("it is busy", reply="BUSY running"),
             False,
             ["it is busy; settings and users"],
         ),
     ],
-    ids=["down", "hung", "busy"],
+    ids=["stopped", "untrusted", "busy"],
 )
-def test_server_without_an_answer_is_no_error(
+def test_stopped_or_refusing_server_may_restart(
     environment: Environment,
     monkeypatch: pytest.MonkeyPatch,
     error: RedisHaError,
@@ -274,7 +280,7 @@ def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
     with pytest.raises(Unwritable, match="No space left on device"):
         save(environment)
     log: list[str] = []
-    persist.persist_all(environment, log.append)
+    gate.at_once(environment.with_handover(is_on=False), gate.Intent.STOP_ALL, log.append)
     assert len(log) == len(environment.server_nodes)
     assert all(
         line.endswith("; settings and users that exist only in memory were not saved")

@@ -48,30 +48,12 @@ def _authorities(context):
     return tuple(map(x509.load_der_x509_certificate, context.get_ca_certs(binary_form=True)))
 
 
-class Connection(real.ServerConnection):
+class Wire(redis.Connection):
+    """Stands below the product's connection, where redis-py would use its socket."""
+
     def __init__(self, *, world, **options):
         super().__init__(**options)
-        self._world, self._replies = world, deque()
-
-    def _connect(self):
-        if not (server := self._world.server_at(self.host, self.port)):
-            raise ConnectionRefusedError(111, "Connection refused")
-        if self._world.now_s < server.overloaded_until_s:
-            raise TimeoutError
-        if server.has_tls:
-            self._verify(server.certificate)
-        elif self._tls and not self._may_be_plain:
-            raise TimeoutError
-        self._replies.clear()
-        return (TlsSocket if server.has_tls else Socket)(server.open(OWN_ADDRESS), self._replies)
-
-    def _verify(self, certificate):
-        if not self._tls:
-            raise ConnectionResetError(104, "Connection reset by peer")
-        authorities, any_date = _authorities(self._tls), self._tls.verify_flags & NO_CHECK_TIME
-        if not tls.is_trusted(certificate, authorities, any_date=bool(any_date)):
-            is_expired = tls.is_trusted(certificate, authorities, any_date=True)
-            raise ssl.SSLError(1, real.EXPIRED if is_expired else "certificate verify failed")
+        self._world, self._commands, self._replies = world, deque(), deque()
 
     def send_command(self, *words, **_):
         self.send_packed_command([words])
@@ -83,10 +65,13 @@ class Connection(real.ServerConnection):
         """Run all commands: Ctrl-C does not stop those that were sent."""
         if not self._sock:
             self.connect()
+        self._commands.extend(commands)
+        self._execute()
+
+    def _execute(self):
         client, before = self._sock.client, self._world.changes
-        for name, *rest in commands:
-            if not client.is_open:
-                break
+        while self._commands and client.is_open and not client.server.is_stalled:
+            name, *rest = self._commands.popleft()
             words = [*name.split(), *(w.decode() if type(w) is bytes else str(w) for w in rest)]
             try:
                 self._replies.append(client.server.execute(client, words))
@@ -102,7 +87,18 @@ class Connection(real.ServerConnection):
     def can_read(self, timeout=0):
         return False
 
-    def read_response(self, *_, **__):
+    def read_response(self, *_, disconnect_on_error=True, **__):
+        if self._sock and not self._replies:
+            self._execute()
+            if (
+                not self._replies
+                and self._sock.client.is_open
+                and self._sock.client.server.is_stalled
+            ):
+                self._world.sleep(real.TIMEOUT_S)
+                if disconnect_on_error:
+                    self.disconnect()
+                raise redis.TimeoutError("Timeout reading from socket")
         if not self._replies:
             self.disconnect()
             raise redis.ConnectionError("Connection closed by server.")
@@ -117,6 +113,30 @@ class Connection(real.ServerConnection):
         if isinstance(reply, list) and any(isinstance(one, Refused) for one in reply):
             return list(map(self._converted, reply))
         return self._parser.parse_error(str(reply)) if isinstance(reply, Refused) else reply
+
+
+class Connection(real.ServerConnection, Wire):
+    def _connect(self):
+        if not (server := self._world.server_at(self.host, self.port)):
+            raise ConnectionRefusedError(111, "Connection refused")
+        is_overloaded = self._world.now_s < server.overloaded_until_s
+        is_plain = not (server.has_tls or self._may_be_plain)
+        if is_overloaded or (self._tls and (server.is_stalled or is_plain)):
+            self._world.sleep(real.TIMEOUT_S)
+            raise TimeoutError
+        if server.has_tls:
+            self._verify(server.certificate)
+        self._commands.clear()
+        self._replies.clear()
+        return (TlsSocket if server.has_tls else Socket)(server.open(OWN_ADDRESS), self._replies)
+
+    def _verify(self, certificate):
+        if not self._tls:
+            raise ConnectionResetError(104, "Connection reset by peer")
+        authorities, any_date = _authorities(self._tls), self._tls.verify_flags & NO_CHECK_TIME
+        if not tls.is_trusted(certificate, authorities, any_date=bool(any_date)):
+            is_expired = tls.is_trusted(certificate, authorities, any_date=True)
+            raise ssl.SSLError(1, real.EXPIRED if is_expired else "certificate verify failed")
 
 
 class Client(real.RememberingClient):

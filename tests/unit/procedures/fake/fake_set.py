@@ -141,7 +141,13 @@ class FakeSet:
         return self.world.events
 
     def forget_events(self):
-        for record in (self.events, self.world.refused_logins, self.steps, self.lines):
+        for record in (
+            self.events,
+            self.world.refused_logins,
+            self.world.node_commands,
+            self.steps,
+            self.lines,
+        ):
             record.clear()
 
     def after(self, event, action, *arguments):

@@ -42,6 +42,13 @@ class GuardProcess:
         self.machine, self.world, self.system = machine, machine.world, System(machine)
         self.guard, self._calm = Guard(config_of(machine), self.system), None
 
+    @property
+    def is_stalled(self):
+        """Return True while it waits for its Redis."""
+        return any(
+            server.is_stalled for server in self.machine.servers() if server.process == "redis"
+        )
+
     def tick(self):
         """Return whether anything has changed. A guard in a state that lasts is spared the look."""
         before = self._state()
@@ -193,7 +200,7 @@ class Stream:
             self._execute()
 
     def _execute(self):
-        while self._commands and self.client.is_open:
+        while self._commands and self.client.is_open and not self.client.server.is_stalled:
             words = [*map(str, self._commands.popleft())]
             with self._system.world.unrecorded():
                 try:
@@ -203,6 +210,9 @@ class Stream:
 
     def receive(self, count, timeout_s):
         self._execute()
+        if len(self._replies) < count and self.client.is_open:
+            self._system.sleep(timeout_s)
+            raise TimeoutError("timed out")
         if len(self._replies) < count:
             raise ConnectionError("the server has closed the connection")
         return [self._replies.popleft() for _ in range(count)]

@@ -5,15 +5,16 @@ import json
 from contextlib import contextmanager
 from io import BytesIO
 
-from redis_ha.errors import Diagnosis, NotStarted, Unreachable
+from redis_ha.errors import CommandFailed, Diagnosis, NotStarted, Unreachable
 from redis_ha.nodes import Node, NodeMarks
-from redis_ha.proc import Result
+from redis_ha.proc import LATE, Result
 from tests.unit.procedures.fake import guard, rdb
 from tests.unit.procedures.fake.machine import DATA
 from tests.unit.procedures.fake.scripts import SCRIPTS, Call
 from tests.unit.procedures.fake.world import Refused, Unknown
 
 UPLOAD = "/tmp/redis-ha.upload"
+TIMED_OUT = "the test lets this command time out"
 MARK = "/run/redis-ha."
 UNITS = {"redis": "redis-server.service", "sentinel": "redis-sentinel.service"}
 
@@ -35,10 +36,12 @@ class FakeUnits:
         self._node = node
 
     def start(self, unit):
+        self._node.require_command("systemctl", "start", unit)
         if not self._node.machine.start(unit):
             raise NotStarted(self._node.why_down(unit))
 
     def restart(self, unit):
+        self._node.require_command("systemctl", "restart", unit)
         self._node.machine.restart(unit)
         self.start(unit)
         return unit in self._node.machine.stubborn
@@ -50,6 +53,7 @@ class FakeUnits:
         self._node.machine.paused.discard(unit)
 
     def is_active(self, unit):
+        self._node.require_command("systemctl", "is-active", unit)
         return unit in self._node.machine.running
 
     def active(self, *units):
@@ -73,7 +77,15 @@ class FakeNode(Node):
             raise Unreachable(f"{self.name} does not accept commands")
         return self._machine
 
+    def require_command(self, *argv):
+        if not self._machine.world.accepts_command(" ".join([self.name, *argv])):
+            raise CommandFailed(self.name, argv, LATE, TIMED_OUT)
+
     def execute(self, command):
+        try:
+            self.require_command(*command.argv)
+        except CommandFailed:
+            return Result(command.argv, LATE, "", TIMED_OUT)
         lines = []
         try:
             for line in self._output(command):
@@ -86,6 +98,10 @@ class FakeNode(Node):
 
     def _output(self, command):
         match command.argv:
+            case ["bash", "-s", address, port]:  # ping.sh
+                if not (server := self.machine.world.server_at(address, port)):
+                    return ["refused"]
+                return ["silent" if server.is_stalled else "tls" if server.has_tls else "plain"]
             case ["bash", script, *words]:
                 assert script in self._uploads, f"{script} was not uploaded"
                 if (name := script.partition("/provision/")[2]) in self.machine.failing:
@@ -189,6 +205,7 @@ class FakeNode(Node):
         return self.layout.path(absolute)
 
     def read(self, *paths):
+        self.require_command("tar", *paths)
         return {path: self.machine.text(path) for path in paths}
 
     @contextmanager

@@ -56,7 +56,7 @@ def configure(machine, call):
     for line in call.uploads[f"{folder}/files.list"].decode().splitlines():
         path, *_, action, processes = line.split()
         new, name = call.uploads[f"{folder}/files{path}"], path.rpartition("/")[2]
-        is_due = machine.files.get(path) != new
+        is_due = action != "keep" and machine.files.get(path) != new
         if is_due and action != "nothing" and processes != "-":
             pending |= {f"{DUE}/{process}": b"restart\n" for process in processes.split(",")}
         if is_due and not call.is_check:

@@ -19,6 +19,8 @@ class Server:
 
     overloaded_until_s = 0.0
     """Until then, new connections of this tool time out."""
+    stalled_until_s = 0.0
+    """Until then it does nothing, as after SIGSTOP. Its connections stay open."""
 
     def __init__(self, machine, process, text):
         self.machine, self.world, self.process = machine, machine.world, process
@@ -30,6 +32,13 @@ class Server:
         for name, *values in sorted(lines, key=lambda words: words[0] == "user"):
             self.read_directive(name, values)
         self.load_certificates()
+
+    @property
+    def is_stalled(self):
+        return self.world.now_s < self.stalled_until_s
+
+    def stall(self, seconds):
+        self.stalled_until_s = self.world.now_s + seconds
 
     def read_directive(self, name, values):
         if name == "user":
@@ -135,12 +144,12 @@ class Server:
         client = self.links.get(place)
         if not (client and client.is_open):
             other = self.world.server_at(*place)
-            is_reached = other and self.agrees_on_tls(other)
+            is_reached = other and not other.is_stalled and self.agrees_on_tls(other)
             client = other.accept(self.machine.address, user, password) if is_reached else None
             if client and not other.users[client.user].may(needs):
                 client.close()
             self.links[place] = client
-        return client if client and client.is_open else None
+        return client if client and client.is_open and not client.server.is_stalled else None
 
     def agrees_on_tls(self, other):
         if other.has_tls != (self.settings["tls-replication"] == "yes"):

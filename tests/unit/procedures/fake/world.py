@@ -49,6 +49,9 @@ class World:
         interrupt_at: Ctrl-C comes right after the first change of this event, counted from 1.
         operator: the address from which SSH comes.
         actions: what happens once after an event, by the end of its text.
+        node_commands: the commands that nodes have received.
+        failing_command: the number of the one that times out without effect, counted from 1.
+        before_step: what happens once when this many events and node commands have passed.
     """
 
     def __init__(self):
@@ -58,6 +61,21 @@ class World:
         self.changes = self._last_id = 0
         self.actions, self.records_commands = {}, True
         self.operator = "192.0.2.1"
+        self.node_commands, self.failing_command, self.before_step = [], None, {}
+
+    @property
+    def steps(self):
+        return len(self.events) + len(self.node_commands)
+
+    def accepts_command(self, text):
+        """Record a command for a node; return False if it is the one that fails."""
+        self._begin_step()
+        self.node_commands.append(text)
+        return len(self.node_commands) != self.failing_command
+
+    def _begin_step(self):
+        for number in [number for number in self.before_step if number <= self.steps]:
+            self.before_step.pop(number)()
 
     @property
     def epoch_s(self):
@@ -94,6 +112,7 @@ class World:
     def react(self):
         """Let all programs react to a change; then Ctrl-C may come."""
         self.settle()
+        self._begin_step()
         for end in [*self.actions]:
             if any(event.endswith(end) for event in self.events):
                 self.actions.pop(end, list)()
@@ -109,9 +128,10 @@ class World:
         """Give each program its turn, until none has anything to do."""
         machines = self.machines.values()
         programs = [program for machine in machines for program in machine.running.values()]
+        programs = [program for program in programs if program and not program.is_stalled]
         for turn in count():
             assert turn < 15, "the programs of the fake do not come to rest"
-            results = [program.tick() for program in (*programs, *self.applications) if program]
+            results = [program.tick() for program in (*programs, *self.applications)]
             if not any(results):
                 return
 

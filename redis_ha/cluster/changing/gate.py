@@ -1,0 +1,320 @@
+"""The gate that every planned stop or restart of a Redis or a Sentinel passes.
+
+1. Find out whether the server answers, is stopped or is silent. Wait for a silent one.
+2. In a rolling change, move the master away, and check that the set can spare the server.
+3. Save its settings, users and data.
+4. Let the caller stop or restart it.
+5. In a rolling change, wait until it is back.
+
+A hung server skips steps 2 and 3. Callers name their `Intent`, and choose no steps. The faults of
+drills and the guards do not use the gate.
+"""
+
+import logging
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import partial
+from typing import TypeVar
+
+from redis_ha.cluster.changing import data_files, handover, persist, reachable, switchover, wait
+from redis_ha.cluster.changing.reboot_period import reboot_period
+from redis_ha.cluster.judging import spare
+from redis_ha.cluster.reading import liveness, query
+from redis_ha.cluster.reading.client import Server, all_servers
+from redis_ha.cluster.reading.liveness import Liveness
+from redis_ha.cluster.reading.patience import patient
+from redis_ha.cluster.state import Snapshot
+from redis_ha.concurrency import for_each
+from redis_ha.errors import CheckFailed, NoAnswer, RedisHaError, TimedOut
+from redis_ha.nodes import Node
+from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Log
+from redis_ha.roles.redis import NAME as REDIS
+
+ATTEMPTS = 3
+"""How often a step is tried. A failover closes connections, and changes the order of the nodes."""
+Reply = TypeVar("Reply")
+logger = logging.getLogger(__name__)
+
+
+class Intent(StrEnum):
+    """Why servers stop."""
+
+    ROLLING = "a rolling change"
+    REPAIR = "a rolling change of an incomplete set"
+    """The master restarts in place if no switchover works, and a broken server may stay broken."""
+    REPAIR_IN_PLACE = "a restart in place of an incomplete set"
+    RECOVERY = "a rolling change without the operator's login"
+    """It cannot ask for a switchover, so the master's guard hands over when its Redis stops."""
+    IN_PLACE = "a restart in place"
+    RESTART_ALL = "a restart of all servers"
+    STOP_ALL = "a stop of all servers"
+    REMOVAL = "a removal of nodes"
+    """They keep their data, but their settings no longer matter."""
+    DISCARD = "a stop that discards the data in memory"
+    PURGE = "a purge"
+
+
+KEEPS_MASTER = (Intent.RESTART_ALL, Intent.STOP_ALL, Intent.DISCARD)
+"""The master's guard must not hand over to a replica that is stopping too."""
+MAY_STAY_BROKEN = (Intent.REPAIR, Intent.REPAIR_IN_PLACE)
+MAY_PAUSE_WRITES = (Intent.IN_PLACE, Intent.REPAIR_IN_PLACE)
+NEEDS_OWN_DATA = (Intent.RESTART_ALL, Intent.STOP_ALL, *MAY_PAUSE_WRITES)
+"""There may be no master from which a Redis could copy its data afterwards."""
+
+
+@dataclass(frozen=True, eq=False)
+class Stop:
+    """The servers of one node that stop together.
+
+    Args:
+        processes: their names; None for all servers of the node.
+        leaving: those that do not start again.
+    """
+
+    node: Node
+    processes: Collection[str] | None = None
+    leaving: Collection[str] = ()
+
+    @property
+    def name(self) -> str:
+        return self.node.name
+
+    @property
+    def servers(self) -> list[Server]:
+        return [
+            Server(self.node, process.role, process.port or 0)
+            for process in self.node.servers
+            if self.processes is None or process.name in self.processes
+        ]
+
+    @property
+    def has_redis(self) -> bool:
+        return any(server.role == REDIS for server in self.servers)
+
+
+Work = Callable[[Stop, str | None], object]
+"""Restarts servers, given the name of the master if it is known."""
+
+
+@patient()
+def at_once(
+    environment: Environment, intent: Intent, log: Log, stops: Sequence[Stop] | None = None
+) -> None:
+    """Prepare servers, by default all, for a stop at the same time. The caller then stops them.
+
+    Raises:
+        RedisHaError: as for `save`; no server may stop.
+    """
+    if intent is not Intent.PURGE:
+        stops = [*map(Stop, environment.server_nodes)] if stops is None else stops
+        if intent is not Intent.DISCARD:
+            for_each(stops, lambda stop: save(environment, stop, intent, log))
+        if intent in KEEPS_MASTER:
+            handover.keep_roles(environment, [stop.node for stop in stops if stop.has_redis])
+    _log_decision(stops, intent)
+
+
+@patient()
+def one_by_one(
+    environment: Environment,
+    intent: Intent,
+    log: Log,
+    stops: Iterable[Stop],
+    work: Work,
+    *,
+    way_out: str = "",
+) -> None:
+    """Have servers restarted in sequence: first those that do not work, and the master last.
+
+    Args:
+        way_out: what to do after a failed switchover, for the message.
+
+    Raises:
+        CheckFailed: the switchover failed, the master needs the next server, or one did not come
+            back. The remaining ones are unchanged.
+        RedisHaError: as for `save`.
+    """
+    remaining = list(stops)
+    while remaining:
+        stop, before = _prepare_next(environment, intent, log, remaining, way_out)
+        remaining.remove(stop)
+        is_back = _return_check(stop, intent, before)
+        stays_master = _stays_master(stop, intent, before)
+        _log_decision([stop], Intent.IN_PLACE if stays_master else intent)
+        with reboot_period(environment, in_place=True) if stays_master else nullcontext():
+            with wait.showing_loads(environment, [stop.node]):
+                work(stop, spare.master_of(before))
+            wait.require(
+                environment, is_back, f"{stop.name} in sync again", requires_password=False
+            )
+
+
+def overdue(environment: Environment) -> list[Server]:
+    """Return the servers for which this command has stopped waiting. They may be hung."""
+    return [server for server in all_servers(environment) if server.is_overdue]
+
+
+@patient()
+def ask(environment: Environment, server: Server, request: Callable[[], Reply]) -> Reply | Liveness:
+    """Return the result of a repeatable request to a server, or why the server can give none.
+
+    Raises:
+        TimedOut: it works, but this machine gets no answer.
+    """
+    for _ in range(ATTEMPTS):
+        try:
+            return request()
+        except NoAnswer as error:
+            state, cause = liveness.examine(environment, server), error
+        logger.debug("%s %s", server.name, state)
+        if state not in (Liveness.SLOW, Liveness.CUT_OFF):
+            return state
+    raise TimedOut(
+        f"{state}, so it was left running ({cause})",
+        server=server.name,
+        fix="check its load and the network, and repeat the command",
+    ) from cause
+
+
+def save(environment: Environment, stop: Stop, intent: Intent, log: Log) -> list[str]:
+    """Save what servers have only in memory; return the names of those users and settings.
+
+    Raises:
+        CheckFailed: a Redis cannot write its data, or answers only on its own node.
+        RedisHaError: a server cannot save its settings, and the intent needs them.
+    """
+    saved = []
+    for server in stop.servers:
+        result = ask(environment, server, partial(_save, environment, server, intent, log))
+        if not isinstance(result, Liveness):
+            saved += result
+        elif result is not Liveness.STOPPED:
+            data = ", nor any data that its files lack" if server.role == REDIS else ""
+            log(f"{server.name} {result}; {persist.NOT_SAVED}{data}")
+    return saved
+
+
+def _save(environment: Environment, server: Server, intent: Intent, log: Log) -> list[str]:
+    if intent is Intent.RECOVERY:
+        persist.rewrite_only(environment, server)
+        return []
+    if intent is Intent.REMOVAL:
+        persist.data_only(environment, server, log)
+        return []
+    try:
+        saved = persist.persist(environment, server, log)
+    except RedisHaError as error:
+        if intent is not Intent.STOP_ALL or isinstance(error, CheckFailed | NoAnswer):
+            raise
+        log(f"{error}; {persist.NOT_SAVED}")
+        saved = []
+    if server.role == REDIS and intent in NEEDS_OWN_DATA:
+        data_files.prepare_stop(environment, server.node, log)
+    return saved
+
+
+def _prepare_next(
+    environment: Environment, intent: Intent, log: Log, stops: Sequence[Stop], way_out: str
+) -> tuple[Stop, Snapshot]:
+    """Choose and prepare the next servers; return them with the state of the set."""
+    for _ in range(ATTEMPTS + 1):  # the master's first turn ends with the switchover
+        stop, before = _choose(environment, stops)
+        save(environment, stop, intent, log)
+        if _stops_master(stop, before) and _move_master(environment, intent, log, stop, way_out):
+            continue
+        now = _wait_until_spare(environment, intent, stop)
+        if spare.master_of(now) == spare.master_of(before):
+            return stop, now
+    raise CheckFailed(
+        f"stopped before {stop.name}: the master keeps changing",
+        fix="repeat the command when the set is calm",
+    )
+
+
+def _choose(environment: Environment, stops: Sequence[Stop]) -> tuple[Stop, Snapshot]:
+    """Return the servers that the set needs least. Working ones wait for the end of a failover."""
+
+    def first(snapshot: Snapshot) -> Stop:
+        return min(
+            stops,
+            key=lambda stop: (
+                _stops_master(stop, snapshot),
+                all(spare.works(snapshot, server) for server in stop.servers),
+                stop.name == snapshot.master,
+            ),
+        )
+
+    def is_clear(snapshot: Snapshot) -> bool:
+        is_down = not any(spare.answers(snapshot, server) for server in first(snapshot).servers)
+        return is_down or spare.is_calm(snapshot)
+
+    snapshot = wait.wait_for(environment, is_clear, wait.FAILOVER_END_S, requires_password=False)
+    return first(snapshot), snapshot
+
+
+def _stops_master(stop: Stop, snapshot: Snapshot) -> bool:
+    is_master = any(master.name == stop.name for master in snapshot.masters)
+    return stop.has_redis and is_master and stop.name == spare.master_of(snapshot)
+
+
+def _stays_master(stop: Stop, intent: Intent, snapshot: Snapshot) -> bool:
+    return _stops_master(stop, snapshot) and intent is not Intent.RECOVERY
+
+
+def _move_master(
+    environment: Environment, intent: Intent, log: Log, stop: Stop, way_out: str
+) -> bool:
+    """Make another node master; return False if the intent lets this one stop as master."""
+    try:
+        if intent is Intent.ROLLING:
+            log(str(switchover.switch_over(environment)))
+        elif intent is Intent.REPAIR:
+            log(str(reachable.switch_over(environment, None, log)))
+        else:
+            return False
+    except RedisHaError as error:
+        if intent is Intent.REPAIR:
+            log(f"{stop.name} restarts without a switchover: {error.diagnosis.statement}")
+            return False
+        kind = CheckFailed if isinstance(error, CheckFailed) else RedisHaError  # its exit status
+        problem = f"stopped before {stop.name}: the switchover failed: {error}"
+        raise kind(problem, fix=way_out) from error
+    return True
+
+
+def _wait_until_spare(environment: Environment, intent: Intent, stop: Stop) -> Snapshot:
+    """Wait until the master accepts writes without these servers."""
+    snapshot = query.read_snapshot(environment, requires_password=False)
+    is_spare = partial(spare.is_spare, environment, stop.name)
+    is_in_place = intent in MAY_PAUSE_WRITES or _stays_master(stop, intent, snapshot)
+    if not stop.has_redis or is_in_place or is_spare(snapshot):
+        return snapshot
+    if intent is not Intent.ROLLING:  # such a command would start stopped replicas only afterwards
+        for name in (server.name for server in snapshot.nodes if server.is_down):
+            environment.node(name).units.start(REDIS)
+    goal = f"the master has enough replicas without {stop.name}, which keeps running until then"
+    return wait.require(environment, is_spare, goal, requires_password=False)
+
+
+def _return_check(stop: Stop, intent: Intent, before: Snapshot) -> wait.Accept:
+    """Return the condition under which servers are back.
+
+    A hung server only has to answer, because it may stay held until another one is back.
+    """
+    checks = []
+    servers = (Stop(stop.node) if intent in (Intent.ROLLING, Intent.IN_PLACE) else stop).servers
+    for server in (server for server in servers if server.process.name not in stop.leaving):
+        if server.is_overdue:
+            checks.append(partial(spare.answers, server=server))
+        elif intent not in MAY_STAY_BROKEN or spare.works(before, server):
+            checks.append(partial(spare.works, server=server))
+    return lambda snapshot: all(check(snapshot) for check in checks)
+
+
+def _log_decision(stops: Sequence[Stop] | None, intent: Intent) -> None:
+    names = ["all"] if stops is None else [one.name for stop in stops for one in stop.servers]
+    for name in names:
+        logger.debug("%s may stop for %s", name, intent, stacklevel=2)
