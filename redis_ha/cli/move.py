@@ -91,7 +91,7 @@ def _ask(facts: str, keep_up: Callable[[], object], *, yes: bool) -> bool:
     if yes:
         return True
     note(f"To prepare them, run `{CMD} connect env` or `{CMD} typo3.settings` in another shell.")
-    with suppress(termios.error):  # keys that were pressed during the installation are no answer
+    with suppress(termios.error):  # discard type-ahead
         termios.tcflush(sys.stdin, termios.TCIFLUSH)
     if not streams.show_question("Switch now? [y/N] "):
         return False

@@ -1,4 +1,4 @@
-"""Stdout and stderr whose failure never aborts a command, which may have servers to start again."""
+"""Stdout and stderr that ignore output errors, so that a command finishes its restarts."""
 
 import errno
 import io

@@ -21,7 +21,7 @@ NO_MASTER = "no master"
 SITE_PAGE = "site-page"
 """The kind of the visitors of `--site`."""
 SITE = ("typo3-", SITE_PAGE)
-"""Prefixes of the kinds of client of a site: their operations are pages, not writes."""
+"""Prefixes of the client types that request pages instead of writing keys."""
 
 
 class Outcome(StrEnum):

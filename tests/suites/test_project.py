@@ -72,7 +72,7 @@ def steps(inv: Inv, *words: str) -> set[str]:
     return {step["step"] for step in result.record if step["result"] != "ok"}
 
 
-def test_copy_has_the_data_and_no_way_to_other_systems(copy: Inv) -> None:
+def test_copy_has_the_data_and_no_outbound_access(copy: Inv) -> None:
     assert state(copy) == {
         "host": None,
         "mail": "mbox",

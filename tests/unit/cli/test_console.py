@@ -60,7 +60,7 @@ def test_commands_and_paths_stay_whole() -> None:
 @pytest.mark.parametrize(
     ("name", "lines"), [("a", ["  a  text"]), ("a" * 41, [f"  {'a' * 41}", "      text"])]
 )
-def test_text_stands_below_a_long_name(name: str, lines: list[str]) -> None:
+def test_description_wraps_below_long_name(name: str, lines: list[str]) -> None:
     program = f"from redis_ha.cli.output import listing; listing('Next:', {{{name!r}: 'text'}})"
     assert terminal_output(program).splitlines()[1:] == lines
 

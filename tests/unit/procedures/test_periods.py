@@ -34,7 +34,7 @@ def fake(fake):
     return fake
 
 
-def test_provision_sets_the_periods_and_takes_the_short_ping_back(fake):
+def test_disabling_handover_restores_ping_interval(fake):
     assert running(fake) == [QUICK] * 3
     switch(fake, handover=False)
     assert running(fake) == [SLOW] * 3

@@ -73,7 +73,7 @@ def test_acknowledged_write_that_no_node_has_is_lost(tmp_path: Path) -> None:
     assert not compare.read_series(tmp_path).is_valid
 
 
-def test_write_that_was_added_to_the_history_is_lost(tmp_path: Path) -> None:
+def test_recheck_counts_missing_write_as_lost(tmp_path: Path) -> None:
     keep(tmp_path)
     history = saved_round.as_csv(
         [*saved_round.operations(), operation(104.05, "redis2", key="missing")]

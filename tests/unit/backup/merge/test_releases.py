@@ -139,7 +139,7 @@ def test_unfinished_undo_is_finished(bench, releases, version, page, has_new_ids
         assert bench.undo(other)["counts"] == {"earlier": len(CARTS)}
 
 
-def test_unfinished_undo_of_0_5_0_takes_no_command_that_has_continued_its_run(bench, releases):
+def test_resumed_undo_of_0_5_0_ignores_later_deletions(bench, releases):
     end_session(bench, SESSIONS[0])
     delete_counters(bench, CARTS, 50)
     end_session(bench, SESSIONS[1])
