@@ -11,7 +11,8 @@ held.
                               what it decides; these are pure functions
     server, election, handover, priority
                               what it does
-    reporter, memory, mark    what it tracks about its own server's data
+    reporter, memory, mark, recovery
+                              what it tracks about its own server's data
     system, connection, stream, disk, storage, replaced, history, watchdog
                               the machine
 

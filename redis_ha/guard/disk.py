@@ -13,6 +13,8 @@ from .mark import CODE, Mark
 
 # Entries in the guard's state directory
 NOTE = "note"
+LOADED = "loaded"
+"""Contains the `run_id` of Redis, and the monotonic time at which it had loaded its data."""
 CHOSEN = "chosen"
 """Exists if an operator has selected this node's data."""
 EXCLUDED = "never"

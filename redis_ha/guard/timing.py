@@ -1,6 +1,6 @@
 """Timeouts derived from `down-after-milliseconds` (D) and `min-replicas-max-lag`.
 
-They are shared by the fence, the proxy, predictions, `doctor` and the verdict of drills.
+They are shared by the guard, the proxy, predictions, `doctor` and the verdict of drills.
 """
 
 from __future__ import annotations
@@ -25,6 +25,12 @@ SHORTEST_PROXY_PATIENCE_S = 1.0
 TURNS_PER_CHECK = 3
 """A health check of the proxy waits for the command that is running. It then needs one turn of
 Redis's event loop to be accepted, and one for its reply."""
+SHORTEST_RECOVERY_S = 10
+
+
+def recovery_s(down_after_s: float) -> float:
+    """Return for how long after loading its data a restarted server does not count as intact."""
+    return max(SHORTEST_RECOVERY_S, 5 * down_after_s)
 
 
 def silent_s(down_after_s: float) -> float:

@@ -3,6 +3,7 @@
 This module applies the guard's own rules.
 """
 
+import math
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -18,6 +19,7 @@ from redis_ha.errors import Diagnosis
 from redis_ha.guard import compare, mark, rules
 from redis_ha.guard.disk import ALARM
 from redis_ha.guard.survey import REPORTS
+from redis_ha.guard.timing import recovery_s
 from redis_ha.guard.view import Report, Sentinel, ServerView, View
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
@@ -84,18 +86,46 @@ class GuardedSet:
         )
 
     @property
+    def _after_recovery(self) -> View:
+        """Return the view in which the restarted servers count again."""
+        return self.view._replace(servers=tuple(map(_recovered, self.view.servers)))
+
+    def _names(self, addresses: Collection[str]) -> list[str]:
+        return [state.name for state in self.snapshot.nodes if state.address in addresses]
+
+    def _backed(self, view: View) -> list[str]:
+        return self._names([one.address for one in view.servers if compare.is_backed(view, one)])
+
+    @property
     def successor(self) -> str | None:
         """Return the node that will take over without an operator."""
-        best = compare.successor(self.view)
-        return next((name for name, server in self.servers.items() if server is best), None)
+        best = compare.successor(self._after_recovery)
+        return self._names([best.address])[0] if best else None
 
     @property
     def newest(self) -> str | None:
         """Return the node with all confirmed writes, even if it may not become master."""
-        backed = (
-            name for name, server in self.servers.items() if compare.is_backed(self.view, server)
-        )
-        return self.successor or next(backed, None)
+        return self.successor or next(iter(self._backed(self._after_recovery)), None)
+
+    @property
+    def awaited(self) -> list[str]:
+        """Return the nodes that the set waits for only until a restarted server counts again."""
+        if self.has_master or not self.newest or self._backed(self.view):
+            return []
+        return self._names(compare.awaited(self.view))
+
+    @property
+    def loading(self) -> dict[str, int]:
+        """Return the servers that are loading their data, each with its progress in percent.
+
+        A load is not over until the server's guard has measured the files, and renewed its report.
+        """
+        infos = {state.name: state.info for state in self.snapshot.nodes}
+        return {
+            name: int(float(infos[name].get("loading_loaded_perc", 100)))
+            for name, server in self.servers.items()
+            if server.is_loading or (name in self.idle_s and not server.report)
+        }
 
     @property
     def missing(self) -> list[str]:
@@ -130,6 +160,12 @@ class GuardedSet:
         return data_choices({name: self.describe(name) for name in self.servers})
 
 
+def _recovered(server: ServerView) -> ServerView:
+    if not server.details.is_recovering:
+        return server
+    return server._replace(report=server.details._replace(is_recovering=False))
+
+
 def data_choices(descriptions: Mapping[str, str]) -> str:
     """Return the commands that select a node's data, each with a description of those data."""
     commands = (f"`{CMD} up --data-from {name}` ({text})" for name, text in descriptions.items())
@@ -160,6 +196,9 @@ def read_guarded(environment: Environment, snapshot: Snapshot) -> GuardedSet:
         ),
         sentinel_count=len(snapshot.sentinels),
         is_durable=environment.topology.redis.is_append_only,
+        waited_s=math.inf,
+        down_after_s=environment.topology.sentinel.down_after_s,
+        addresses=tuple(addresses.values()),
     )
     idle_s = {name: min(times_s) for name, (_, times_s, _) in answers.items() if times_s}
     full = sorted({name for _, _, names in answers.values() for name in names})
@@ -234,9 +273,17 @@ def _full_proxy(node: str) -> Diagnosis:
 
 def wait_reasons(guarded: GuardedSet) -> Iterator[str]:
     """Yield which nodes the set is waiting for, and how an operator can end the wait."""
-    if guarded.guardless or not guarded.servers or not guarded.is_waiting:
+    if guarded.guardless or not guarded.servers or not (guarded.is_waiting or guarded.awaited):
         return
-    if newest := guarded.newest:
+    if loading := guarded.loading:
+        progress = ", ".join(f"{name} ({percent} %)" for name, percent in loading.items())
+        yield f"the set is waiting for {progress} to finish loading, before it compares the data"
+    elif awaited := ", ".join(guarded.awaited):
+        yield (
+            f"the set is waiting for {awaited}, which may have writes that a restarted server has "
+            f"lost; it continues by itself within {recovery_s(guarded.view.down_after_s):g} s"
+        )
+    elif newest := guarded.newest:
         yield f"{newest} has the newest data, but is not taking over; run `{CMD} up` to promote it"
     elif missing := ", ".join(guarded.missing):
         yield (

@@ -34,7 +34,7 @@ def example(step, name, master_id, *, is_complete):
     """Return a server as the table in Design shows it."""
     cell = page("docs/development/design.md").rows("step")[step - 1][int(name[-1]) + 1]
     epoch, term, time_ms, tail = map(int, re.findall(r"\d+", cell))
-    report = Report(tail=tail, is_exact=True, is_complete=is_complete)
+    report = Report(tail=tail, is_exact=True, is_complete=is_complete, is_recovering=False)
     return ServerView(
         name, name, stored_mark=Mark("set", epoch, term, time_ms, master_id), report=report
     )

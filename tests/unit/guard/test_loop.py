@@ -109,25 +109,8 @@ def test_only_the_end_of_a_working_master_begins_a_hand_over(
     assert len(bench.sent(node, "^(handed over|leaving)")) == tries
 
 
-@pytest.mark.parametrize(("unseen_s", "is_complete"), [(0, True), (2, False)])
-def test_restarted_server_is_complete_only_if_its_guard_saw_the_end(bench, unseen_s, is_complete):
-    master, replica, _ = bench.nodes
-    bench.run_until(lambda: not replica.redis.is_rewriting)
-    bench.run(1)
-    faults.hang(master)
-    if unseen_s:
-        faults.hang_guard(replica)
-    faults.crash(replica)
-    bench.run(unseen_s)
-    replica.guard.thaw()
-    bench.run(0.2)
-    replica.start_redis()
-    bench.run(0.3)
-    assert report(replica).is_complete is is_complete
-
-
 def test_rewrite_after_loading_hides_no_writes(bench):
-    """Otherwise the server would be no witness, and might raise a false alarm when it joins."""
+    """Otherwise the server might raise a false alarm when it joins."""
     master, *replicas = bench.nodes
     for replica in replicas:
         faults.hang_machine(replica)
@@ -140,7 +123,6 @@ def test_rewrite_after_loading_hides_no_writes(bench):
     faults.rewrite_file(master)
     bench.run(4)
     assert before.is_exact
-    assert before.is_complete
     assert before.tail > 0
     assert report(master) == before
 
@@ -386,45 +368,3 @@ def test_waits_begin_again_when_the_server_loads(view_after):
 def test_successor_is_not_overdue_while_it_may_not_act(view_after):
     view = view_after(0.1, looks=10)
     assert view.overdue_s < 0.3 < view.waited_s
-
-
-@pytest.mark.parametrize("delay", [faults.hang_guard, faults.kill_guard])
-def test_restarted_master_waits_for_the_report_of_the_replica_with_its_lost_write(bench, delay):
-    master, complete, _ = bench.nodes
-    delay(complete)
-    crash_with_unwritten_data(bench)
-    bench.run(0.2)
-    master.start_redis()
-    bench.run(1)
-    faults.wake(complete)
-    complete.start_guard()
-    assert_nothing_lost(bench)
-
-
-def test_restarted_master_asks_a_replica_that_was_silent_before(start):
-    bench = start(hands_over=True)
-    master, complete, _ = bench.nodes
-    crash_with_unwritten_data(bench)
-    faults.hang(complete)
-    bench.run(1.3)
-    bench.before(master, "^SENTINEL MASTER", lambda: bench.clock.after(0.2, faults.wake, complete))
-    master.start_redis()
-    assert_nothing_lost(bench)
-
-
-def crash_with_unwritten_data(bench):
-    """Leave the last confirmed writes on the second node alone, without a mark after them."""
-    master, complete, stale = bench.nodes
-    faults.lag(stale)
-    faults.hang_guard(master)
-    bench.run(0.5)
-    faults.crash_during_a_sync(master)
-    faults.wake(master)
-    faults.wake(stale)
-    assert bench.world.confirmed & complete.redis.data.writes & ~master.file.data.writes
-
-
-def assert_nothing_lost(bench):
-    bench.pause_s()
-    (master,) = bench.world.masters
-    assert not bench.world.confirmed & ~master.redis.data.writes

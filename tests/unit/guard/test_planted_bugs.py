@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import actions, compare, heir, link, memory, rules, support, terms
+from redis_ha.guard import actions, compare, heir, link, memory, recovery, rules, support, terms
 from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
@@ -53,6 +53,10 @@ def note_lags_by_300_s(patch):
 
 def every_server_counts_as_intact(patch):
     patch(ServerView, "is_intact", property(lambda server: not server.is_loading))
+
+
+def recovery_never_ends(patch):
+    patch(recovery.Recovery, "update", lambda *_: None)
 
 
 def may_lead_ignores_newer_marks(patch):
@@ -122,6 +126,7 @@ def master_is_not_fenced(patch):
         (hand_over_without_votes, "planned-hand-over", "without the votes"),
         (note_lags_by_300_s, "old-disk-and-a-stale-replica", LOST),
         (every_server_counts_as_intact, "old-disk-and-a-stale-replica", LOST),
+        (recovery_never_ends, "limits/power-cut-and-a-stale-replica", OUTAGE),
         (may_lead_ignores_newer_marks, "sentinels-name-an-earlier-master", LOST),
         (replica_joins_any_master, "freeze-of-three-seconds", LOST),
         (takes_over_60_s_late, "sentinels-leave-tilt", OUTAGE),
@@ -151,6 +156,10 @@ def test_loss_within_the_limits_is_counted_and_raises_the_alarm(name):
     assert +play_saved(f"limits/{name}").outcomes == {"lost: unnoticed": 1}
 
 
-def test_loss_before_the_guard_has_seen_a_mark_is_undecidable():
-    outcomes = +play_saved("limits/slow-guard-misses-the-last-mark").outcomes
-    assert outcomes == {"lost: unwritten": 1, "lost without an alarm": 1}
+def test_loss_before_the_guard_has_seen_a_mark_raises_the_alarm():
+    assert +play_saved("limits/crash-with-a-busy-disk").outcomes == {"lost: unwritten": 1}
+
+
+def test_alarm_without_a_loss_is_counted_as_false():
+    run = play_saved("limits/master-with-extra-writes-returns-too-late")
+    assert +run.outcomes == {"false alarm": 1}

@@ -124,7 +124,7 @@ def test_extra_writes_are_unconfirmed_if_the_term_is_proven():
 )
 def test_copy_proves_a_term_only_if_its_server_was_a_witness(witness, replica, expected):
     master = resumed("second", LAST, 500)._replace(attached=(replica,))
-    master = master._replace(report=master.report._replace(is_complete=True))
+    master = master._replace(report=master.report._replace(is_complete=True, is_recovering=False))
     servers = master, ServerView(replica, is_loading=True)
     view = View(servers, 3, 1, address="a", last_witnesses=frozenset({witness}))
     assert next_mark(view, master).is_proven == expected

@@ -2,7 +2,7 @@
 
 import pytest
 
-from redis_ha.guard import rules
+from redis_ha.guard import compare, rules
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.rules import CANDIDATE, NEVER, PREFERRED, Step
 from redis_ha.guard.view import JOINING, PASSING, Report, Sentinel, ServerView, View
@@ -14,7 +14,8 @@ LONG_S = 5
 
 def replica(address, mark=MARK, *, report=None, **changes):
     """Return one that has lost its link. `report` has the changes to its guard's report."""
-    details = Report(tail=0, is_exact=True, is_complete=True)._replace(**report or {})
+    details = Report(tail=0, is_exact=True, is_complete=True, is_recovering=False)
+    details = details._replace(**report or {})
     server = ServerView(address, address, stored_mark=mark, has_replicated=True, report=details)
     return server._replace(**{"has_keys": True, "follows": "a"} | changes)
 
@@ -31,6 +32,10 @@ def started(address, mark=MARK, **report):
     return replica(
         address, mark, report={"is_complete": False} | report, has_replicated=False, follows=""
     )
+
+
+def recovering(address, mark=MARK, **report):
+    return started(address, mark, is_recovering=True, **report)
 
 
 def loading(address):
@@ -361,17 +366,17 @@ def successor(*servers, sentinels=DOWN, **changes):
 
 PREFERS_B = first(DOWN, 3, preferred=("b",))
 COLD = started("a"), started("b")
-
-
-def rebooted(running, **changes):
-    """Return the view of a master after a power cut, beside a stale server and one that ran on."""
-    return view(started("a", tail=30), started("b", OLD), running, **changes)
-
-
-CRASHED = started("a", tail=30, is_complete=True)
-"""Only its Redis has restarted. The file may lack the writes that it had in memory."""
+JUST_STARTED = recovering("a"), recovering("b")
+CRASHED = recovering("a", tail=30)
+OF_OLDER_GUARD = started("a", is_complete=True, is_recovering=None)
+REWRITTEN = C.report._replace(is_exact=False)
 BEHIND = replica("b", offsets=(("history", 30),), report={"tail": 30})
 AHEAD = replica("c", offsets=(("history", 90),), report=UNMEASURED)
+
+
+def rebooted(running):
+    """Return the view of a master after a power cut, beside a stale server and one that ran on."""
+    return view(CRASHED, recovering("b", OLD), running)
 
 
 def crashed(running, **changes):
@@ -450,12 +455,14 @@ def crashed(running, **changes):
     ("it is named", view(*COLD), Step.RESUME),
     ("by too few", view(*COLD, sentinels=naming("a")[:1]), Step.WAIT),
     ("a leader replaces it", view(*COLD, sentinels=PROMOTING, steady_s=1), Step.WAIT),
-    ("others may start", view(*COLD, waited_s=1), Step.WAIT),
-    ("all have", view(*COLD, started("c"), waited_s=1), Step.RESUME),
-    ("another has kept running", view(COLD[0], OLDER[0], waited_s=1), Step.RESUME),
+    ("others may start", view(*JUST_STARTED), Step.WAIT),
+    ("all have", view(*JUST_STARTED, recovering("c"), waited_s=0), Step.RESUME),
+    ("one has no guard yet", view(*JUST_STARTED, unguarded(started("c"))), Step.WAIT),
+    ("an operator has chosen it", view(recovering("a", is_chosen=True)), Step.RESUME),
+    ("a stale one has kept running", view(CRASHED, OLDER[0]), Step.WAIT),
+    ("and the recovery is over", view(COLD[0], OLDER[0], waited_s=1), Step.RESUME),
     ("a tail is not measured", rebooted(SILENT_LINK), Step.WAIT),
-    ("and never will be", rebooted(SILENT_LINK, waited_s=10), Step.RESUME),
-    ("it has no guard to measure it", rebooted(unguarded(SILENT_LINK)), Step.RESUME),
+    ("and never will be", view(started("a", tail=30), COLD[1], SILENT_LINK), Step.RESUME),
     ("it follows an older mark", rebooted(SILENT_LINK._replace(stored_mark=OLD)), Step.RESUME),
     ("it is measured", rebooted(C), Step.RESUME),
     ("a crash may have lost writes too", crashed(AHEAD), Step.WAIT),
@@ -467,16 +474,23 @@ def crashed(running, **changes):
     ),
     (
         "a stale replica waits too",
-        view(BEHIND, started("a", is_complete=True), not_eligible(AHEAD)),
+        view(BEHIND, recovering("a"), not_eligible(AHEAD)),
         Step.WAIT,
     ),
     (
         "offsets show that the unmeasured replica is behind",
-        view(CRASHED, not_eligible(BEHIND), AHEAD._replace(offsets=(("history", 20),))),
-        Step.RESUME,
+        view(BEHIND, recovering("a", tail=60), AHEAD._replace(offsets=(("history", 20),))),
+        Step.TAKE_OVER,
     ),
-    ("one loads", view(*COLD, loading("c")), Step.WAIT),
-    ("for long", view(*COLD, loading("c"), waited_s=10), Step.RESUME),
+    (
+        "only a running server can prove its term to a replica that has rewritten its file",
+        view(CRASHED, BEHIND._replace(report=B.report), AHEAD._replace(report=REWRITTEN)),
+        Step.WAIT,
+    ),
+    ("one loads", view(*JUST_STARTED, loading("c")), Step.WAIT),
+    ("without progress", view(*COLD, loading("c")), Step.RESUME),
+    ("an older guard vouches for its server", view(NEWER[0], OF_OLDER_GUARD), Step.WAIT),
+    ("after the same time", view(NEWER[0], OF_OLDER_GUARD, waited_s=10), Step.TAKE_OVER),
     ("it is the only node", view(COLD[0], size=1, min_replicas=0, sentinels=()), Step.RESUME),
     ("it is not eligible", view(not_eligible(B), OLDER[1]), Step.SHARE_DATA),
     ("reports may be old", view(not_eligible(B), OLDER[1], waited_s=0.1), Step.WAIT),
@@ -484,6 +498,22 @@ def crashed(running, **changes):
 )
 def test_successor(state, expected):
     assert rules.decide(state).step is expected
+
+
+@cases(
+    ("it has kept running", OF_OLDER_GUARD._replace(has_replicated=True), True),
+    ("it has restarted", OF_OLDER_GUARD, False),
+    ("and resumed", OF_OLDER_GUARD._replace(is_master=True, has_replicated=True), False),
+)
+def test_restarted_server_is_no_witness_whatever_an_older_guard_reports(state, expected):
+    assert ("a" in compare.witnesses(view(B, state), B)) is expected
+
+
+@pytest.mark.parametrize(("is_copying", "step"), [(True, Step.JOIN), (False, Step.WAIT)])
+def test_cold_start_does_not_wait_for_a_replica_that_loads_its_full_sync(is_copying, step):
+    resumed = master(run_id="new", attached=("c",))
+    other = loading("c")._replace(follows="a", is_copying=is_copying)
+    assert rules.decide(view(recovering("b"), resumed, other)).step is step
 
 
 def second(*servers, **changes):
@@ -517,7 +547,7 @@ def second(*servers, **changes):
         second(sentinels=first(DOWN, expects_restart=True)),
         Step.WAIT,
     ),
-    ("others may start", second(started("c"), started("b"), overdue_s=3), Step.WAIT),
+    ("others may start", second(recovering("c"), recovering("b")), Step.WAIT),
 )
 def test_another_server_stands_in_for_the_successor(state, expected):
     assert rules.decide(state).step is expected
@@ -546,7 +576,7 @@ def test_time_of_the_successor_runs_only_while_it_may_act(state, expected):
     ("it has only started", view(started("c"), B), NEVER),
     ("it has lost data", view(replica("c", report={"lost_mark": NEW}), B), NEVER),
     ("it copies", view(replica("c", is_copying=True), B), NEVER),
-    ("it waits for others to start", view(*COLD, waited_s=1), NEVER),
+    ("it waits for others to start", view(*JUST_STARTED), NEVER),
     ("it waits for Sentinels", view(B, C, sentinels=()), CANDIDATE),
 )
 def test_priority_without_a_master(state, expected):

@@ -42,11 +42,11 @@ def power_off(fake, *names):
                 program.stop()
 
 
-def boot(fake, *names):
+def boot(fake, *names, wait_s=10):
     for machine in map(fake.machine, names):
         for process in ("redis", "sentinel", "guard"):
             machine.start(process)
-    for _ in range(5):
+    for _ in range(wait_s // 2):
         fake.sleep(2)
 
 
@@ -93,6 +93,16 @@ def test_status_names_the_nodes_for_which_the_set_waits(fake):
     assert "`./inv up --data-from redis3` (redis3 has 1 keys as of " in text
     up(fake)
     assert fake.keys() == [NEWER] * 3
+
+
+def test_status_names_the_node_that_restarted_servers_wait_for(fake):
+    boot(with_write_on_two(fake), "redis1", "redis3", wait_s=4)
+    text = verdict(fake)
+    assert "the set is waiting for redis2, which may have writes" in text
+    assert "--data-from" not in text
+    boot(fake)
+    assert "is waiting" not in verdict(fake)
+    assert read_status(fake.environment).snapshot.master == "redis1"
 
 
 def test_up_asks_if_all_data_have_vanished(fake):

@@ -10,6 +10,7 @@ from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_
 from tests.unit.guard.simulation.world import Violation
 
 OUTAGE_S = DOWN_AFTER_S + 5
+RECOVERY_S = max(10, 5 * DOWN_AFTER_S)
 CUTS_S = 2 * OUTAGE_S
 LOOK_S = 0.25
 UP_S = 60
@@ -17,7 +18,7 @@ WATCHDOG_S = 13
 """It waits 15 s, and hears from the guard every 2 s."""
 EXCUSES = ("chosen", "unwritten", "unnoticed", "rewritten", "unmarked", "released", "unsaved copy")
 """The limits of the guard in docs/development/design.md."""
-UNDECIDABLE = ("unwritten", "rewritten", "unmarked")
+UNDECIDABLE = ("rewritten", "unmarked")
 """Those in which the alarm may be missing."""
 LIMITS = {
     "lost: chosen": 0.01,
@@ -77,6 +78,14 @@ def could_take_writes(world):
         and all(_is_ready(node, present) for node in present)
         and not any(node.cut and node.sentinel.is_alive for node in world.sentinel_nodes)
     )
+
+
+def awaits_absent_node(world):
+    """By Guarantees, a server that has just restarted does not count while another is away."""
+    present = [node for node in world.nodes if not is_out_of_the_way(node)]
+    intact = [node.redis for node in present if not node.is_damaged and node.redis.data.mark]
+    count = sum(one.has_backlog or world.clock.now > one.reported_s + RECOVERY_S for one in intact)
+    return len(present) < world.setup.size and count < world.setup.size - world.setup.min_replicas
 
 
 def _answers(node):
@@ -149,7 +158,7 @@ class Watch:
         world, now = self.world, self.world.clock.now
         if world.violations:
             raise Violation(world.violations[0])
-        if not could_take_writes(world):
+        if not could_take_writes(world) or awaits_absent_node(world):
             self.able_since_s = now
         if not world.setup.sentinels:
             self._check_service(now)

@@ -6,6 +6,8 @@ from tests.unit.guard.simulation.sentinel import TILT_S, Saved
 
 UNSYNCED_S = 2
 """With `appendfsync everysec`, a power cut takes at most so much from the end of the file."""
+UNWRITTEN_S = (0.05, 0.3, 1, 2)
+"""For how long a busy disk has kept Redis from writing. After 2 s, Redis writes anyway."""
 LOOK_S = 0.3
 """A guard looks at its server at least once in this time."""
 FOREIGN_MARK = "foreign.90.90.9000000.foreign.89.1.0.1.former.0.0.0"
@@ -65,9 +67,11 @@ def _crash_and_lose(node, seconds):
 
 def crash_during_a_sync(node):
     """With `appendfsync everysec`, Redis keeps writes in its memory while the disk is busy."""
-    is_possible = node.redis.is_alive and not node.world.setup.syncs_always
-    before = node.file.data
-    _crash_and_lose(node, 0.3 if is_possible else 0)
+    world, before, unwritten_s = node.world, node.file.data, 0
+    if node.redis.is_alive and not world.setup.syncs_always:
+        written_s = max(node.redis.started_s, node.file.rewritten_s)
+        unwritten_s = min(world.random.choice(UNWRITTEN_S), world.clock.now - written_s)
+    _crash_and_lose(node, unwritten_s)
     node.is_damaged |= node.file.data.mark != before.mark
 
 
