@@ -16,11 +16,13 @@ from .server import (
     DROP_CLIENTS,
     DROP_MASTER,
     DROP_REPLICAS,
+    LIST_MASTER,
     LIST_REPLICAS,
     PROMOTE,
     OwnServer,
     is_out_of_memory,
     kill_commands,
+    link_source,
     write_mark_when_full,
 )
 from .stream import Refused
@@ -184,7 +186,8 @@ class Actions:
         The master would keep its end for a minute, and count this replica twice, also for `WAIT`.
         """
         master = self._survey.connection(action.target)
-        if kills := kill_commands(master.call(*LIST_REPLICAS), {own.address}):
+        source = link_source(*self._own.connection.batch(LIST_MASTER))
+        if kills := kill_commands(master.call(*LIST_REPLICAS), {own.address, source}):
             master.batch(*kills)
         self._drop_link()
 

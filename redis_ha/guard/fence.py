@@ -15,7 +15,7 @@ from . import support
 from .config import Config
 from .connection import Connection, checked, pairs
 from .probe import Probe
-from .server import DROP_REPLICAS, LIST_REPLICAS, kill_commands
+from .server import DROP_REPLICAS, LIST_MASTER, LIST_REPLICAS, kill_commands, link_source
 from .stream import Command, Refused
 from .support import Link, Opinion, Patience, Stall
 from .survey import address_of, parse_endpoint, parse_info
@@ -59,6 +59,7 @@ class Position(NamedTuple):
     is_master: bool = False
     history: str = ""
     offset: int = 0
+    source: str = ""
 
 
 class Fence:
@@ -161,7 +162,8 @@ class Fence:
             return
         (clients,) = self._request(LIST_REPLICAS)
         late = self._late
-        if kills := kill_commands(clients, late):
+        sources = {self._position(address).source for address in late}
+        if kills := kill_commands(clients, late | sources):
             self._request(*kills)
             self._system.log(f"dropped unresponsive replicas: {', '.join(sorted(late))}")
 
@@ -328,10 +330,11 @@ def _due(times_s: dict[str, float], now_s: float) -> set[str]:
 
 
 def _ask_replica(connection: Connection, _: Position | None) -> Position:
-    """Ask a replica for its role and replication offset."""
+    """Ask a replica for its role, its replication offset and the source of its link."""
     try:
-        info = parse_info(connection.call("INFO", "replication"))
+        text, link = checked(connection.pipeline(("INFO", "replication"), LIST_MASTER))
     except Refused:  # even an error shows that the replica is reachable
         return Position()
+    info = parse_info(text)
     offset = int(info["master_repl_offset"])
-    return Position(info["role"] == "master", info["master_replid"], offset)
+    return Position(info["role"] == "master", info["master_replid"], offset, link_source(link))

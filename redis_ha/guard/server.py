@@ -32,6 +32,7 @@ EXIT_CHECKS = 20
 """The number of connection attempts within which an exited process must refuse one."""
 PROMOTE, DEMOTE = ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", *NO_MASTER)
 LIST_REPLICAS = ("CLIENT", "LIST", "TYPE", "replica")
+LIST_MASTER = ("CLIENT", "LIST", "TYPE", "master")
 DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_MASTER = ("CLIENT", "KILL", "TYPE", "master")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
@@ -191,12 +192,20 @@ def client_fields(line: str) -> dict[str, str]:
     return dict(word.partition("=")[::2] for word in line.split())
 
 
-def kill_commands(clients: str, addresses: Collection[str]) -> list[Command]:
-    """Return the commands that close the connections from these addresses in a `CLIENT LIST`."""
+def link_source(clients: str) -> str:
+    """Return the address and port of a replica's end of its link, from its reply to `LIST_MASTER`.
+
+    That address can differ from the inventory's if the node has several.
+    """
+    return client_fields(clients).get("laddr", "")
+
+
+def kill_commands(clients: str, sources: Collection[str]) -> list[Command]:
+    """Return the commands that close connections in a `CLIENT LIST`, by `ADDRESS[:PORT]`."""
     return [
         ("CLIENT", "KILL", "ID", client["id"])
         for client in map(client_fields, clients.splitlines())
-        if parse_endpoint(client["addr"])[0].strip("[]") in addresses
+        if client["addr"] in sources or parse_endpoint(client["addr"])[0].strip("[]") in sources
     ]
 
 

@@ -235,8 +235,11 @@ def test_stall_of_the_whole_machine_drops_no_replica(start):
     assert not bench.sent(master, DROP)
 
 
-def test_silent_replicas_do_not_count_while_a_quorum_can_replace_the_master(start):
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_silent_replicas_do_not_count_while_a_quorum_can_replace_the_master(start, is_shared):
     bench = start(hands_over=True, size=5, min_replicas=2, quorum=2)
+    if is_shared:
+        bench.share_source_address()
     master, second, third, *others = bench.nodes
     faults.cut_one_link(master, *others)
     bench.run(2.1)

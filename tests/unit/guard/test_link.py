@@ -52,6 +52,17 @@ def test_forgotten_links_are_closed_at_both_ends(start, setup):
 
 
 @pytest.mark.slow
+def test_dead_link_from_another_address_is_closed_and_no_other(start):
+    bench = start()
+    master, replica, other = bench.nodes
+    bench.share_source_address()
+    healthy = other.redis.link
+    faults.forget_connections(replica)
+    bench.run(8)
+    assert master.redis.links == [healthy, replica.redis.link]
+
+
+@pytest.mark.slow
 def test_dead_link_is_replaced_without_the_sentinels(start):
     bench = start()
     master, replica, _ = bench.nodes

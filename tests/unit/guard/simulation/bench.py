@@ -49,6 +49,12 @@ class Bench:
             self.run(STEP_S)
         return self.clock.now - start_s
 
+    def share_source_address(self):
+        """Let all replicas connect from one address, as local nodes do."""
+        for port, node in enumerate(self.nodes, 50000):
+            node.source = f"127.0.0.1:{port}"
+        self.run(1)
+
     def sent(self, node, pattern):
         """Return the packets of a node's guard since the set was healthy."""
         return [one for one in self.packets if one.node is node and re.search(pattern, one.text)]

@@ -26,6 +26,7 @@ class Node:
     """A machine. A witness has only a Sentinel.
 
     Attributes:
+        source: the address and port from which its replica connects.
         files: the guard's folder.
         sync_s: the time that writing a file there takes.
         lags: its replica keeps its link, and gets nothing.
@@ -38,6 +39,7 @@ class Node:
 
     def __init__(self, world, number):
         self.world, self.name, self.address = world, f"redis{number}", f"10.0.0.{number}"
+        self.source = f"{self.address}:50000"
         self.has_power, self.is_slow, self.lags, self.is_damaged = True, False, False, False
         self.is_disk_full, self.answers_since_s, self.hindered_s = False, 0, 0
         self.cut, self.clock_error_s, self.version = set(), 0, 7
