@@ -19,7 +19,7 @@ from .heir import Declined, NotYet
 from .server import DEMOTE, DROP_CLIENTS, DROP_REPLICAS, POLL_S, PROMOTE, OwnServer
 from .survey import Survey, parse_info
 from .system import System
-from .view import ELECTED, View
+from .view import ELECTED, HANDING_OVER, View
 
 STAY_S = 600
 """The `STAY` file expires after this time, in case the command that wrote it was killed."""
@@ -142,6 +142,8 @@ class Handover:
         master = heir.before_stop(self._view, own.read(), wanted)
         exchange({self._survey.connection(master): [UNPAUSE]})
         self._promote(master, election)
+        with suppress(OSError):  # from now on the guard may let this server join, but not resume
+            own.connection.call("CLIENT", "SETNAME", HANDING_OVER)
         return master, election
 
     def _promote(self, master: str, election: Election) -> None:

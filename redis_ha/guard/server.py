@@ -15,6 +15,7 @@ from .system import System
 from .view import (
     BLOCKED_USER,
     CHANGES,
+    HANDING_OVER,
     NAME,
     NO_MASTER,
     Report,
@@ -81,6 +82,11 @@ class OwnServer:
             else:
                 break
         return False
+
+    def is_handing_over(self) -> bool:
+        """Return True if a hand-over that has promoted another server is still running."""
+        (clients,) = self.connection.batch(("CLIENT", "LIST", "TYPE", "normal"))
+        return f" name={HANDING_OVER} " in clients
 
     def publish(self, report: Report) -> None:
         """Publish a report as the connection's name, if it has changed."""

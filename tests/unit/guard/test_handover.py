@@ -28,6 +28,20 @@ def has_voted(bench):
     return any(node.saved.voted_epoch for node in bench.nodes)
 
 
+def test_old_master_does_not_resume_while_its_successor_is_slow(bench):
+    old, new, _ = bench.nodes
+
+    def stall_successor():
+        faults.hang(new)
+        bench.clock.after(0.8, faults.wake, new)
+
+    bench.before(old, "^CLIENT KILL TYPE normal", stall_successor)
+    faults.hand_over(old)
+    assert "declined" not in outcome(bench, old)
+    assert bench.names == {new}
+    assert not bench.sent(old, "^resuming")
+
+
 def test_it_needs_the_setting(start):
     bench = start()
     faults.hand_over(master := bench.nodes[0])
