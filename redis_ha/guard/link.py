@@ -22,6 +22,7 @@ class LinkWatch:
         self._received_s = 0.0
         self._behind_since_s: float | None = None
         self._behind_s = 0.0
+        self._transit_s = TRANSIT_S
 
     def observe(self, own: ServerView, now_s: float) -> None:
         """Start over if a byte has arrived, or the link has changed."""
@@ -39,8 +40,18 @@ class LinkWatch:
             self._behind_since_s = now_s
         else:
             self._behind_s = now_s - self._behind_since_s
+            # After an outage, TCP's backoff can take as long again.
+            backoff_s = self._behind_since_s - self._received_s + BACKOFF_S
+            self._transit_s = backoff_s if _is_worth_waiting(view, own, master) else TRANSIT_S
 
     def is_dead(self, down_after_s: float, now_s: float) -> bool:
         """Return True if the data are overdue. Ask after `observe`, which may have seen them."""
         limit_s = down_after_s + BACKOFF_S
-        return self._behind_s >= TRANSIT_S and now_s - self._received_s > limit_s
+        return self._behind_s >= self._transit_s and now_s - self._received_s > limit_s
+
+
+def _is_worth_waiting(view: View, own: ServerView, master: ServerView) -> bool:
+    """Return True if a new link would need a full sync, and other replicas confirm the writes."""
+    others = sum(server.hears_master and server.is_replica_of(master) for server in view.servers)
+    gap = master.offsets[0][1] - own.received
+    return gap > master.backlog_bytes and others >= view.min_replicas

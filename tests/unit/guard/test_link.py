@@ -7,7 +7,7 @@ from redis_ha.guard.view import ServerView, View
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.sentinel import RECONNECT_S
 
-MASTER = ServerView("master", is_master=True, offsets=(("history", 900),))
+MASTER = ServerView("master", is_master=True, offsets=(("history", 900),), backlog_bytes=400)
 IDLE = MASTER._replace(offsets=(("history", 500),))
 OWN = ServerView("own", follows="master", is_linked=True, offsets=IDLE.offsets, received=500)
 AHEAD = {5: MASTER, 6: MASTER}
@@ -36,6 +36,25 @@ def test_link_is_dead_only_if_data_are_overdue(surveys, last_look, is_dead):
         watch.compare(View((OWN, master) if master else (OWN,), 3, 1), OWN, now_s)
     now_s = max(surveys) + 0.25
     watch.observe(last_look, now_s)
+    assert watch.is_dead(2, now_s) is is_dead
+
+
+@pytest.mark.parametrize(
+    ("backlog_bytes", "min_replicas", "now_s", "is_dead"),
+    [
+        pytest.param(399, 1, 20, False, id="only the old link has the data"),
+        pytest.param(399, 1, 24, True, id="TCP has had its time"),
+        pytest.param(400, 1, 11, True, id="the backlog has them too"),
+        pytest.param(399, 2, 11, True, id="writes wait for this replica"),
+    ],
+)
+def test_link_that_saves_a_full_sync_gets_more_time(backlog_bytes, min_replicas, now_s, is_dead):
+    own, other = OWN._replace(silence_s=10), OWN._replace(address="other")
+    view = View((MASTER._replace(backlog_bytes=backlog_bytes), own, other), 3, min_replicas)
+    watch = link.LinkWatch()
+    watch.observe(own, 0)
+    watch.compare(view, own, 10)
+    watch.compare(view, own, now_s)
     assert watch.is_dead(2, now_s) is is_dead
 
 
