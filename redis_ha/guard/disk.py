@@ -6,7 +6,7 @@ import mmap
 import os
 import re
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 from .mark import CODE, Mark
@@ -29,9 +29,13 @@ ALARM = ".alarm"
 """The suffix of the file that flags an entry in `REPLACED` until an operator acknowledges it."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that locate the data files."""
-NO_WRITE = re.compile(rb"\*2\r\n\$6\r\nSELECT\r\n\$\d\r\n\d+\r\n|#TS:\d+\r\n")
-"""Entries that are not writes. Each server inserts them at different positions in its file."""
-HOLE = re.compile(rb"\r\n\0(?=(\0*))\1(?:\*\d+\r\n\$|#TS:)")
+NO_WRITES = {
+    b"*2\r\n$6\r\nSELECT\r\n": re.compile(rb"\$\d\r\n\d+\r\n"),
+    b"#TS:": re.compile(rb"\d+\r\n"),
+}
+"""The beginning and the rest of entries that are not writes. Their positions differ by server."""
+HOLE_BEGIN = b"\r\n\0"
+HOLE = re.compile(rb"(?=(\0*))\1(?:\*\d+\r\n\$|#TS:)")
 """The zeros that a full disk leaves. The lookahead prevents backtracking in a value of zeros."""
 MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(
@@ -39,14 +43,20 @@ MARK = re.compile(
 )
 ENTRY = re.compile(r"""^file ("(?:[^"\\]|\\.)*"|[^\s"']\S*) seq (\d+) type ([bih])""", re.MULTILINE)
 """A manifest line: a base file, an incremental file, or a file that Redis will delete."""
+CHUNK_BYTES = 1 << 18
+"""How much of a file is searched between two heartbeats. A search also blocks all threads."""
 Settings = Mapping[str, str]
 
 
 class Disk:
-    """Access to the guard's state directory and to Redis's data directory."""
+    """Access to the guard's state directory and to Redis's data directory.
 
-    def __init__(self, state: Path) -> None:
-        self._state = state
+    Args:
+        beat: sends the watchdog a heartbeat.
+    """
+
+    def __init__(self, state: Path, beat: Callable[[], None] = lambda: None) -> None:
+        self._state, self._beat = state, beat
 
     def read(self, name: str) -> str | None:
         """Return the text of a state file, or None if it cannot be read."""
@@ -74,7 +84,7 @@ class Disk:
 
     def marks(self, settings: Settings) -> Iterator[tuple[Mark | None, int]]:
         """Yield the marks in the append-only files, in the form that `mark.tail_after` expects."""
-        return _marks([path for path, _, kind in manifest(settings) if kind == "i"])
+        return _marks([path for path, _, kind in manifest(settings) if kind == "i"], self._beat)
 
 
 def read(path: Path) -> str | None:
@@ -126,7 +136,7 @@ def _unquoted(name: str) -> str:
     return os.fsdecode(name[1:-1].encode().decode("unicode_escape").encode("latin-1"))
 
 
-def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
+def _marks(paths: list[Path], beat: Callable[[], None]) -> Iterator[tuple[Mark | None, int]]:
     """Yield each mark with the bytes of writes after it, newest first; then None and the total."""
     size = 0
     for path in reversed(paths):
@@ -136,18 +146,38 @@ def _marks(paths: list[Path]) -> Iterator[tuple[Mark | None, int]]:
             path.open("rb") as file,
             mmap.mmap(file.fileno(), end, access=mmap.ACCESS_READ) as data,
         ):
-            begin = end
-            while (begin := data.rfind(MARK_BEGIN, 0, begin)) >= 0:
+            search = _Search(data, beat)
+            for begin in search.positions(MARK_BEGIN, 0, end):
                 if (found := MARK.match(data, begin)) and (mark := Mark.parse(found[1].decode())):
-                    size, end = size + _count_writes(data, found.end(), end), begin
+                    size, end = size + search.count_writes(found.end(), end), begin
                     yield mark, size
-            size += _count_writes(data, 0, end)
+            size += search.count_writes(0, end)
     yield None, size
 
 
-def _count_writes(data: mmap.mmap, begin: int, end: int) -> int:
-    """Return the number of bytes in a range that belong to writes."""
-    # The pattern also needs the end of the previous command, and the beginning of the next one.
-    holes = HOLE.findall(data, max(0, begin - 2), end + len(MARK_BEGIN))
-    zeros = sum(1 + len(others) for others in holes)
-    return end - begin - zeros - sum(map(len, NO_WRITE.findall(data, begin, end)))
+class _Search:
+    """Searches an append-only file in chunks, so that a long one does not look like a hang."""
+
+    def __init__(self, data: mmap.mmap, beat: Callable[[], None]) -> None:
+        self._data, self._beat = data, beat
+
+    def positions(self, text: bytes, begin: int, end: int) -> Iterator[int]:
+        """Yield the positions of a text in a range, the last one first."""
+        for start in reversed(range(begin, end, CHUNK_BYTES)):
+            self._beat()
+            position = min(start + CHUNK_BYTES + len(text) - 1, end)
+            while (position := self._data.rfind(text, start, position)) >= 0:
+                yield position
+
+    def count_writes(self, begin: int, end: int) -> int:
+        """Return the number of bytes in a range that belong to writes."""
+        size = end - begin
+        # A hole is found by the end of the previous command, and the beginning of the next one.
+        for position in self.positions(HOLE_BEGIN, max(0, begin - 2), end):
+            if hole := HOLE.match(self._data, position + len(HOLE_BEGIN), end + len(MARK_BEGIN)):
+                size -= 1 + hole.end(1) - hole.start(1)
+        for text, rest in NO_WRITES.items():
+            for position in self.positions(text, begin, end):
+                if entry := rest.match(self._data, position + len(text), end):
+                    size -= entry.end() - position
+        return size

@@ -35,7 +35,7 @@ class System:
     connect = Stream
 
     def __init__(self, config: Config, beat: Callable[[], None] = lambda: None) -> None:
-        self.disk, self.replaced = Disk(config.state), Replaced(config.state)
+        self.disk, self.replaced = Disk(config.state, beat), Replaced(config.state)
         self.history, self.storage = History(config.history_hours), Storage()
         self.beat = beat
         self._lock_path = config.path

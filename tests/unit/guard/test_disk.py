@@ -44,6 +44,17 @@ def append_only(folder, *files):
     (folder / "aof" / "a.manifest").write_text("\n".join(lines))
 
 
+@pytest.mark.parametrize("chunk_bytes", [1, 7, 50, 1000])
+def test_long_tail_is_read_in_chunks_with_heartbeats(tmp_path, settings, monkeypatch, chunk_bytes):
+    monkeypatch.setattr(disk, "CHUNK_BYTES", chunk_bytes)
+    tail = (SELECT + WRITE + bytes(9) + b"#TS:17\r\n") * 100
+    append_only(tmp_path, WRITE + command(*MARK.command) + tail)
+    beats = []
+    marks = disk.Disk(None, lambda: beats.append(1)).marks(settings)
+    assert next(marks) == (MARK, 100 * len(WRITE))
+    assert len(beats) > len(tail) / chunk_bytes
+
+
 @pytest.mark.parametrize(
     ("files", "tail"),
     [
