@@ -364,6 +364,7 @@ def successor(*servers, sentinels=DOWN, **changes):
     return view(B, *(servers or (C,)), sentinels=sentinels, **changes)
 
 
+TIED = first(DOWN[:2], master="b", is_down=False)
 PREFERS_B = first(DOWN, 3, preferred=("b",))
 COLD = started("a"), started("b")
 JUST_STARTED = recovering("a"), recovering("b")
@@ -396,6 +397,10 @@ def crashed(running, **changes):
         successor(sentinels=(*AGREED[:1], *naming("d", "d", epoch=3, is_down=True, down_s=9))),
         Step.WAIT,
     ),
+    ("a tie leaves no quorum to find it down", successor(sentinels=TIED), Step.TAKE_OVER),
+    ("the tie is new", successor(sentinels=TIED, steady_s=1), Step.WAIT),
+    ("one of them reaches it", successor(sentinels=first(TIED, unreachable=())), Step.WAIT),
+    ("none has waited for it", successor(sentinels=first(TIED, 2, down_s=0)), Step.WAIT),
     ("a leader is stuck", successor(sentinels=PROMOTING), Step.TAKE_OVER),
     ("a quorum is absent", successor(sentinel_count=5), Step.WAIT),
     ("for long", successor(sentinel_count=5, waited_s=10), Step.TAKE_OVER),
