@@ -286,14 +286,27 @@ def slow_copies(case: Case) -> Iterator[None]:
 
 def test_master_returns_last_with_unconfirmed_writes_and_no_alarm(case: Case) -> None:
     """The new master writes its first mark while its only witness loads a full copy."""
-    nodes = case.nodes
+    nodes, (successor, witness) = case.nodes, case.replicas
     wait_for_mark(case, case.replicas)
-    nodes.signal(SIGSTOP, case.replicas, REDIS)
-    nodes.ask(case.master, "SET", "unconfirmed", "x" * 5000, user="app")
-    nodes.kill(nodes.names, REDIS)
-    nodes.start(case.replicas, REDIS)
+    full_syncs = nodes.info(successor)["sync_full"]
+    nodes.signal(SIGSTOP, case.replicas, GUARD)  # a replica that loses its link stays away
+    assert nodes.ask(witness, "CLIENT", "KILL", "TYPE", "master")
+    next_offset = nodes.info(witness)["master_repl_offset"] + 1
+    while nodes.info(successor)["repl_backlog_first_byte_offset"] <= next_offset:
+        assert nodes.ask(case.master, "SET", "padding", "x" * (MIB // 4), user="app")
+    assert nodes.ask(case.master, "DEL", "padding", user="app")
+    case.write()
+    wait_for_mark(case, [successor])
+    with nodes.client(case.master) as client:
+        pipeline = client.pipeline(transaction=False)
+        send(pipeline, "SET", "unconfirmed", "x" * 5000)
+        send(pipeline, "CLIENT", "KILL", "TYPE", "replica")
+        pipeline.execute()
+    nodes.kill([case.master], REDIS)
     with slow_copies(case):
+        nodes.signal(SIGCONT, case.replicas, GUARD)
         case.write()
+    assert nodes.info(successor)["sync_full"] > full_syncs
     case.assert_nothing_lost(may_alarm=False)
 
 
