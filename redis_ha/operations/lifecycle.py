@@ -326,8 +326,8 @@ def _provision_services(
     if plan.optional_roles(environment):
         run.log("provisioning the other services")
     missing = apply.provision_optional(replace(run, request=request), snapshot)
-    new_set.finish(environment)
     credentials.report_outdated(environment, run.log)
+    new_set.finish(environment)
     snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
     states = processes.follow_processes(environment, snapshot, missing)
     _take_login_problems(environment)  # discard the duplicates from later logins

@@ -207,9 +207,19 @@ def _one_by_one(run: ScriptRun, tasks: Sequence[Task], planned: str, intent: Int
 
 
 def _reread(run: ScriptRun, task: Task, master: str) -> Task:
-    """Return a task with its files as the servers have just saved them, for the current master."""
+    """Return a task with its files as the servers have just saved them, for the current master.
+
+    A correct file of a server that keeps running stays as planned. During a restart in place, a
+    Sentinel's file has temporary periods, which would otherwise restart it too.
+    """
     files = read_files(run.environment, run.environment.nodes[task.node], master, task.roles)
     files = unmanaged.keep_unmanaged(task.files, files)
+    kept = {
+        file.path: file
+        for file in task.files
+        if not file.differs and task.restarts.isdisjoint(file.processes_to_restart)
+    }
+    files = [kept.get(file.path, file) for file in files]
     return replace(task, files=tuple(files), is_master=task.node == master)
 
 

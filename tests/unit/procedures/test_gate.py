@@ -179,3 +179,8 @@ def test_debug_log_has_commands_waits_and_decisions_but_no_password(fake, caplog
     expected = ("redis2 has been silent", "CONFIG REWRITE", "redis1 may stop for", "wait until")
     assert [text for text in expected if text not in caplog.text] == []
     assert fake.environment.secrets.redis not in caplog.text
+
+
+def test_restart_in_place_restarts_no_sentinel(fake):
+    provision_in_place(fake)
+    assert [event for event in fake.events if event.endswith("stop sentinel")] == []
