@@ -5,10 +5,11 @@ passes on an operator's choice, and checks data that have no mark.
 """
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import gate, wait
+from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.judging import guards, health
 from redis_ha.cluster.judging.guards import GuardedSet
@@ -16,6 +17,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
+from redis_ha.guard.timing import recovery_s
 from redis_ha.nodes import Node, facts, read_file, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
@@ -304,4 +306,22 @@ def _wait_for_decision(environment: Environment) -> GuardedSet:
         is_broken = health.needs_intervention(guarded.snapshot)
         return guarded.has_master or is_broken or _unknown_successor(guarded) is not None
 
-    return poll(read, accept=is_decided, timeout_s=DECIDE_S)
+    return wait_with_guards(environment, is_decided)
+
+
+def wait_with_guards(environment: Environment, accept: Callable[[GuardedSet], bool]) -> GuardedSet:
+    """Return the first accepted state, or the last one once the guards have had their time.
+
+    After a restart they wait for absent servers, and for those that are still loading.
+    """
+    guarded = guards.read_guarded(environment, query.read_snapshot(environment))
+
+    def is_accepted(snapshot: Snapshot) -> bool:
+        nonlocal guarded
+        guarded = guards.read_guarded(environment, snapshot)
+        return accept(guarded)
+
+    if not accept(guarded):
+        deadline = Deadline(DECIDE_S + recovery_s(environment.topology.sentinel.down_after_s))
+        wait.while_progressing(lambda: query.read_snapshot(environment), is_accepted, deadline)
+    return guarded

@@ -9,7 +9,6 @@ from functools import partial
 
 from redis_ha.cluster.changing import gaps, gate
 from redis_ha.cluster.changing.gate import Intent, Stop
-from redis_ha.cluster.judging import guards
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -21,7 +20,6 @@ from redis_ha.providers import no_log
 from redis_ha.provision import first_master, stored_data
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import aof_repair, redis
-from redis_ha.wait import poll
 
 Files = Mapping[str, bool]
 """For the path of each file with holes, whether it has certainly lost writes."""
@@ -66,10 +64,10 @@ def _has_source(run: ScriptRun, damaged: Mapping[str, Files], *, may_elect: bool
     if name := run.request.data_from:
         stored = first_master.read_stored(environment, environment.node(name))
         return name not in damaged and stored.exists
-    return poll(
-        lambda: guards.read_guarded(environment, query.read_snapshot(environment)).has_master,
-        timeout_s=first_master.DECIDE_S if may_elect else 0,
+    guarded = first_master.wait_with_guards(
+        environment, lambda guarded: guarded.has_master or not may_elect
     )
+    return guarded.has_master
 
 
 def _save(run: ScriptRun, node: Node) -> None:

@@ -10,7 +10,7 @@ from redis_ha.cluster.judging import guards
 from redis_ha.errors import CheckFailed, DataUnclear, NotApplicable, RedisHaError
 from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
-from redis_ha.provision import guard, uninstall
+from redis_ha.provision import first_master, guard, uninstall
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import NOTE, OLD_NOTE, STATE
@@ -103,6 +103,15 @@ def test_status_names_the_node_that_restarted_servers_wait_for(fake):
     boot(fake)
     assert "is waiting" not in verdict(fake)
     assert read_status(fake.environment).snapshot.master == "redis1"
+
+
+def test_up_waits_for_an_absent_node_as_long_as_the_guards_do(fake):
+    fake.change(replace(fake.topology.sentinel, down_after_ms=8000))
+    fake.provision()
+    boot(with_write_on_two(fake), "redis1", "redis3", wait_s=0)
+    start_s = fake.world.now_s
+    assert first_master.wait_with_guards(fake.environment, lambda now: now.has_master).has_master
+    assert fake.world.now_s - start_s > first_master.DECIDE_S
 
 
 def test_up_asks_if_all_data_have_vanished(fake):
