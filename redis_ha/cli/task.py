@@ -204,7 +204,9 @@ class EnvironmentOptions:
         with (
             opened(self.inventory, self.provider) as environment,
             masked(environment),
-            echo.to(partial(_echo, environment)) if self.config.run.echo else nullcontext(),
+            echo.to(partial(_echo, environment), partial(_echo_output, environment))
+            if self.config.run.echo
+            else nullcontext(),
         ):
             if Path.cwd() != WORKSPACE and not IS_CHECKOUT:
                 note(f"project: {WORKSPACE}")
@@ -233,13 +235,23 @@ def require_default_intended(context: Context) -> None:
 
 
 def _echo(environment: Environment, node: str, argv: Sequence[str]) -> None:
+    command = shlex.join(_without_passwords(environment, argv))
+    ERR.print(f"{node}$ {printable(command)}", style="dim")
+
+
+def _echo_output(environment: Environment, node: str, line: str) -> None:
+    (line,) = _without_passwords(environment, [line.expandtabs()])
+    ERR.print(f"{node}> {printable(line)}", style="dim")
+
+
+def _without_passwords(environment: Environment, texts: Sequence[str]) -> list[str]:
     from redis_ha import secrets
 
-    args = [*map(environment.masked, argv)]
+    texts = [*map(environment.masked, texts)]
     with suppress(RedisHaError):  # a damaged file
         # The task may not have read the passwords yet, or may have replaced them.
-        args = [*map(secrets.load(environment.folder).masked, args)]
-    ERR.print(f"{node}$ {printable(shlex.join(args))}", style="dim")
+        texts = [*map(secrets.load(environment.folder).masked, texts)]
+    return texts
 
 
 def environment_task(
