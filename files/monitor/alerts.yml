@@ -1,4 +1,5 @@
 # Alert rules for `redis-ha monitor`. With a scrape every 15 s an alert fires within 60 s.
+# For a set without an inventory, use --sentinels instead of --inventory in these commands.
 groups:
   - name: redis-ha
     interval: 5s
@@ -19,7 +20,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }} takes no writes"
-          description: There is no master, or it refuses writes. `redis-ha status` has the cause and the fix.
+          description: There is no master, or it refuses writes. `redis-ha status --inventory {{ $labels.set }}` has the cause and the fix.
 
       - alert: RedisHaNoFailover
         expr: redis_ha_failover_ready == 0 unless on (instance, set) redis_ha:planned
@@ -28,7 +29,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }} would not survive the loss of its master"
-          description: No replica would be promoted and take writes. `redis-ha status` has the cause and the fix.
+          description: No replica would be promoted and take writes. `redis-ha status --inventory {{ $labels.set }}` has the cause and the fix.
 
       - alert: RedisHaDataReplaced
         expr: redis_ha_problem{kind="replaced_data"}
@@ -36,7 +37,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: a copy has replaced data of {{ $labels.node }} that may have confirmed writes"
-          description: "`redis-ha status` names the files that the guard has kept. Check them, then `redis-ha heal --acknowledge`."
+          description: "`redis-ha status --inventory {{ $labels.set }}` names the files that the guard has kept. Check them, then `redis-ha heal --acknowledge --inventory {{ $labels.set }}`."
 
       - alert: RedisHaFilesDamaged
         expr: redis_ha_problem{kind="damaged_files"}
@@ -45,7 +46,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: a restart of Redis on {{ $labels.node }} would lose data"
-          description: Its append-only files are missing or incomplete. Do not stop it by hand. `redis-ha up` rewrites them from memory.
+          description: Its append-only files are missing or incomplete. Do not stop it by hand. `redis-ha up --inventory {{ $labels.set }}` rewrites them from memory.
 
       - alert: RedisHaPreciousKeysLost
         # Redis counts flushes of all databases together. So the keys tell which one it was.
@@ -59,7 +60,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: database {{ $labels.db }} has lost more than half of its keys"
-          description: It was flushed, or many keys were deleted. `redis-ha history` lists that, and `redis-ha restore` brings them back.
+          description: It was flushed, or many keys were deleted. `redis-ha history --inventory {{ $labels.set }}` lists that, and `redis-ha restore --inventory {{ $labels.set }}` brings them back.
 
       - alert: RedisHaMonitorBlind
         expr: >-
@@ -72,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: "The monitor {{ $labels.instance }} has no present state of its set"
-          description: It does not run, cannot connect, or is refused. `redis-ha monitor --once` says which.
+          description: It does not run, cannot connect, or is refused. `redis-ha monitor --once{{ with $labels.set }} --inventory {{ . }}{{ end }}` says which.
 
       # The causes of RedisHaMonitorBlind, which is the critical alert for both.
       - alert: RedisHaCannotConnect
@@ -82,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: "The monitor {{ $labels.instance }} cannot connect to {{ $labels.set }}"
-          description: Its machine is not in `access.allow_from`, the network is cut, or all servers are off. `redis-ha status` also looks at the nodes.
+          description: Its machine is not in `access.allow_from`, the network is cut, or all servers are off. `redis-ha status --inventory {{ $labels.set }}` also looks at the nodes.
 
       - alert: RedisHaLoginRefused
         expr: redis_ha_blind{kind=~"password|untrusted"}
@@ -91,7 +92,7 @@ groups:
           severity: warning
         annotations:
           summary: "The monitor {{ $labels.instance }} has a wrong password or CA for {{ $labels.set }}"
-          description: The set may be in order. `redis-ha monitor.services` writes the present credentials.
+          description: The set may be in order. `redis-ha monitor.services --inventory {{ $labels.set }}` writes the present credentials.
 
       - alert: RedisHaFailover
         expr: increase(redis_ha_master_changes_total{kind="failover"}[10m]) > 0
@@ -99,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }} has a new master after a failover"
-          description: The old master had failed. `redis-ha events` shows when, and `redis-ha logs.redis` why.
+          description: The old master had failed. `redis-ha events --inventory {{ $labels.set }}` shows when, and `redis-ha logs.redis --inventory {{ $labels.set }}` why.
 
       - alert: RedisHaGuardDown
         expr: redis_ha_guard_up == 0 unless on (instance, set) redis_ha:planned
@@ -108,7 +109,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: no guard watches {{ $labels.node }}"
-          description: Its Redis cannot return to the set after a restart. `redis-ha logs.guard` has the reason, and `redis-ha up` starts the guard.
+          description: Its Redis cannot return to the set after a restart. `redis-ha logs.guard --inventory {{ $labels.set }}` has the reason, and `redis-ha up --inventory {{ $labels.set }}` starts the guard.
 
       - alert: RedisHaProblem
         expr: >-
@@ -119,7 +120,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }} is not healthy: {{ $labels.kind }} {{ $labels.node }}"
-          description: A server is down or does not do its part. `redis-ha status` has the cause and the fix.
+          description: A server is down or does not do its part. `redis-ha status --inventory {{ $labels.set }}` has the cause and the fix.
 
       - alert: RedisHaRestarting
         # The name of a Sentinel has a port. Commands restart it more often, for each new certificate.
@@ -133,7 +134,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: {{ $labels.server }} starts again and again"
-          description: Unless an operator restarts it, it crashes, or the kernel kills it. `redis-ha logs.redis` or `redis-ha logs.sentinel` has the reason.
+          description: Unless an operator restarts it, it crashes, or the kernel kills it. `redis-ha logs.redis --inventory {{ $labels.set }}` or `redis-ha logs.sentinel --inventory {{ $labels.set }}` has the reason.
 
       - alert: RedisHaServerError
         expr: redis_ha_warning{kind="server_error"}
@@ -142,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: {{ $labels.node }} reports a failure"
-          description: A snapshot, a rewrite or a replicated command has failed. `redis-ha status` says which.
+          description: A snapshot, a rewrite or a replicated command has failed. `redis-ha status --inventory {{ $labels.set }}` says which.
 
       - alert: RedisHaNodesDiffer
         expr: redis_ha_warning{kind=~".*_differs?"} unless on (instance, set) redis_ha:planned
@@ -151,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: a failover would change things for clients: {{ $labels.kind }} {{ $labels.node }}"
-          description: A replica has another version, clock, user or setting than the master. `redis-ha status` has the difference and the fix.
+          description: A replica has another version, clock, user or setting than the master. `redis-ha status --inventory {{ $labels.set }}` has the difference and the fix.
 
       - alert: RedisHaDiskLow
         expr: redis_ha_warning{kind="low_disk"}
@@ -160,7 +161,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is running out of space"
-          description: Redis needs space for rewrites and full syncs, and rejects writes when the disk is full. `redis-ha status` has the figures, and `redis-ha events` names replaced data that the node keeps.
+          description: Redis needs space for rewrites and full syncs, and rejects writes when the disk is full. `redis-ha status --inventory {{ $labels.set }}` has the figures, and `redis-ha events --inventory {{ $labels.set }}` names replaced data that the node keeps.
 
       - alert: RedisHaManyClients
         expr: redis_ha_warning{kind="many_clients"}
@@ -169,7 +170,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: a server on {{ $labels.node }} has reached 80 % of maxclients"
-          description: At the limit it rejects new connections. `redis-ha status` names the server, and CLIENT LIST there shows who holds them.
+          description: At the limit it rejects new connections. `redis-ha status --inventory {{ $labels.set }}` names the server, and CLIENT LIST there shows who holds them.
 
       - alert: RedisHaUndoUnfinished
         expr: redis_ha_warning{kind="undo_files"}
@@ -178,7 +179,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: {{ $labels.node }} holds the files of an unfinished undo"
-          description: They grow with each write. `redis-ha status` says how to finish the undo, or to release them.
+          description: They grow with each write. `redis-ha status --inventory {{ $labels.set }}` says how to finish the undo, or to release them.
 
       - alert: RedisHaCertificateEnds
         expr: redis_ha_warning{kind="certificate_ends"}
@@ -186,7 +187,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }}: the certificate of {{ $labels.node }} ends within 30 days"
-          description: After its end clients and replicas cannot connect. `redis-ha certificates.renew` replaces it under load.
+          description: After its end clients and replicas cannot connect. `redis-ha certificates.renew --inventory {{ $labels.set }}` replaces it under load; add `--ca` for the CA.
 
       - alert: RedisHaBackupLate
         expr: redis_ha_warning{kind="backup_late"}
@@ -195,7 +196,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.set }} has no recent good backup"
-          description: The timer does not run, or the backups fail. `redis-ha backup` takes one now.
+          description: The timer does not run, or the backups fail. `redis-ha backup --inventory {{ $labels.set }}` takes one now.
 
       - alert: RedisHaBackupFailed
         expr: redis_ha_warning{kind=~"backup_failed|backup_not_loaded"}
@@ -203,7 +204,7 @@ groups:
           severity: warning
         annotations:
           summary: "The last backup of {{ $labels.set }} has failed, or is not checked"
-          description: It was not taken, or no server has loaded it. `redis-ha monitor --once` prints the error, and `redis-ha backup` tries again.
+          description: It was not taken, or no server has loaded it. `redis-ha monitor --once --inventory {{ $labels.set }}` prints the error, and `redis-ha backup --inventory {{ $labels.set }}` tries again.
 
       - alert: RedisHaBackupNotCopied
         expr: redis_ha_warning{kind="backup_not_copied"}
@@ -211,4 +212,4 @@ groups:
           severity: warning
         annotations:
           summary: "The last backup of {{ $labels.set }} is on one machine only"
-          description: The command of `backup.after` has failed. `redis-ha monitor --once` prints its error, and `redis-ha backup` tries again.
+          description: The command of `backup.after` has failed. `redis-ha monitor --once --inventory {{ $labels.set }}` prints its error, and `redis-ha backup --inventory {{ $labels.set }}` tries again.

@@ -106,9 +106,9 @@ class Monitor:
 
     precious: Annotated[tuple[Annotated[int, Field(ge=0, le=1023)], ...], *Unique] = ()
     """The numbers of the databases whose flush raises an alert, such as those with sessions."""
-    backup_hours: Annotated[int, Field(ge=1, le=24)] | None = None
+    backup_hours: Annotated[int, Field(ge=0, le=24)] | None = None
     """The hours between two backups; a late one raises an alert. Without this key, the timer of
-    `monitor.services` uses 24."""
+    `monitor.services` uses 24. With 0 there is no timer and no such alert, as for a cache."""
 
 
 Kind = TypeVar("Kind")

@@ -63,10 +63,11 @@ def write_services(
     name = f"redis-ha-{environment.topology.name}"
     home, installed = PurePosixPath("/var/lib", name), f"/etc/{name}.json"
     own = of_nodes(environment)
+    hours = DAY_HOURS if own.monitor.backup_hours is None else own.monitor.backup_hours
     own = replace(
         own,
         backup=replace(own.backup, folder=str(home / own.backup.folder)),
-        monitor=replace(own.monitor, backup_hours=own.monitor.backup_hours or DAY_HOURS),
+        monitor=replace(own.monitor, backup_hours=hours),
     )
     folder.mkdir(parents=True, exist_ok=True)
     file = folder / f"{name}.json"
@@ -77,21 +78,21 @@ def write_services(
             f"could not record the credentials on {silent}: repeat this command when that is "
             f"fixed, because `{CMD} secrets.rotate` needs the record"
         )
-    units = {unit: folder / f"{name}-{unit}" for unit in UNITS}
+    units = {unit: folder / f"{name}-{unit}" for unit in UNITS if hours or "backup" not in unit}
     context = {"machine": machine, "name": name, "credentials": installed, "environment": own.name}
     for unit, path in units.items():
-        text = templates.render(f"monitor/{unit}.j2", hours=own.monitor.backup_hours, **context)
+        text = templates.render(f"monitor/{unit}.j2", hours=hours, **context)
         state.write_private(path, text, PUBLIC)
     log(f"the units run {machine.program} (--program) as the user {machine.account} (--account)")
     if environment.topology.instance:
         log(f"the metrics are served on {machine.listen} (--listen); each set needs its own port")
-    monitor, backup, timer = (path.name for path in units.values())
+    monitor, backup, timer = (f"{name}-{unit}" for unit in UNITS)
     commands = (
         ("install", "-o", machine.account, "-m", "600", file, installed),
         ("install", "-m", "644", *units.values(), "/etc/systemd/system/"),
         ("systemctl", "daemon-reload"),
-        ("systemctl", "enable", "--now", monitor, timer),
-        ("systemctl", "start", backup),
+        ("systemctl", "enable", "--now", monitor, *([timer] if hours else [])),
+        *([("systemctl", "start", backup)] if hours else []),
     )
     return [shlex.join(("sudo", *map(str, command))) for command in commands]
 
