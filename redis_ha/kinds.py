@@ -89,6 +89,7 @@ class Kind(StrEnum):
     MASTERS = "masters", SERVICE, "there is no master, or more than one"
     WAITING = "waiting", SERVICE, "the guards cannot tell which node has the newest data"
     MOVE = "move", SERVICE, "a move from another server is unfinished", SSH
+    NOT_APPLIED = "not_applied", SERVICE, "the inventory has other servers than the set", SSH
     HELD = "held", SERVICE, "a Redis waits until its guard admits it"
     OTHER_MASTER = "other_master", SERVICE, "a replica or a Sentinel follows a different master"
     LINK = "link", SERVICE, "a replica has no link to the master"
@@ -174,6 +175,7 @@ class Kind(StrEnum):
     NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel cannot reach a server that is up"
 
     LAYOUT = "layout", WARNING, "the inventory never allows a failover"
+    OUTGROWN = "outgrown", WARNING, "the quorum or `min_replicas_to_write` is too low for the nodes"
     MAINTENANCE = "maintenance", WARNING, "a node is in maintenance, or the failover is paused"
     EXCLUDED = "excluded", WARNING, "an operator has set the priority of a replica to 0"
     CHAINED_REPLICA = "chained_replica", WARNING, "a replica has a replica"
@@ -195,7 +197,7 @@ class Kind(StrEnum):
     )
     MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
     UNDO_FILES = "undo_files", WARNING, "a node keeps append-only files for an unfinished undo"
-    CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate expires within 30 days"
+    CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate or the CA expires within 30 days"
     VERSION_DIFFERS = "version_differs", WARNING, "a replica has a newer version than the master"
     CLOCK_DIFFERS = (
         "clock_differs",
@@ -223,7 +225,7 @@ class Kind(StrEnum):
     FOREIGN_UNIT = "foreign_unit", WARNING, "a handwritten unit replaces that of the package", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
-    OLD_PROGRAM = "old_program", WARNING, "a neighbour has upgraded the Redis package", SSH
+    OLD_PROGRAM = "old_program", WARNING, "a server or a proxy runs a replaced program", SSH
     RELEASE = "release", WARNING, "the nodes run a different release of redis-ha", SSH
     BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"
     BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed (only `monitor`)"

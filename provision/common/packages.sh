@@ -146,6 +146,23 @@ newer_packages() {
 	[ -z "$names" ] || "${family}_newer" $names
 }
 
+# held_packages NAME... - fetch the package lists if apt has any of these on hold, and print `NAME FROM TO` for each
+# such package with a newer version
+held_packages() {
+	local name held=()
+	[ "$(package_family)" = apt ] || return 0
+	for name in "$@"; do
+		[[ $(dpkg-query -W -f '${db:Status-Want} ${db:Status-Status}' "$name" 2>/dev/null) != 'hold installed' ]] || held+=("$name")
+	done
+	[ ${#held[@]} -gt 0 ] || return 0
+	use_packages apt
+	apt_update -o APT::Update::Error-Mode=any
+	LC_ALL=C apt-cache "${SOURCES[@]}" policy "${held[@]}" | awk '
+		/^[^ ]/ { name = $1; sub(/:$/, "", name) }
+		$1 == "Installed:" { from = $2 }
+		$1 == "Candidate:" && $2 != from && $2 != "(none)" { print name, from, $2 }'
+}
+
 # upgrade_packages NAME... - upgrade to the versions of newer_packages; reports the step `packages`
 upgrade_packages() {
 	local family names before

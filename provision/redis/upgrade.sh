@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Upgrade the packages of a Redis node, and restart processes that still run an old version.
 # usage: upgrade.sh [--check] --process NAME=UNIT,...; see ../common/role.sh
-#   --check  change nothing; print `package NAME FROM TO` and `restart PROCESS` lines
+#   --check  change nothing; print `package NAME FROM TO`, `held NAME FROM TO` and `restart PROCESS` lines
+# The packages need the same version of each other, so a hold on one keeps back all.
 # Processes restart in the order of the options: Redis first, then the Sentinels.
 set -euo pipefail
 
@@ -23,9 +24,13 @@ needs_stream() {
 }
 
 check() {
-	local names process
+	local names held process
 	names=$(package_names)
-	if needs_stream "$names"; then
+	# shellcheck disable=SC2086  # words
+	held=$(held_packages $names | sed 's/^/held /')
+	if [ -n "$held" ]; then
+		echo "$held"
+	elif needs_stream "$names"; then
 		# dnf shows the versions of a stream only after it is enabled
 		echo "package $(dnf_versions redis) $STREAM"
 	else
@@ -38,11 +43,13 @@ check() {
 }
 
 apply() {
-	local names process
+	local names held process
 	names=$(package_names)
 	if needs_stream "$names"; then dnf_stream "$STREAM"; fi
 	# shellcheck disable=SC2086  # words
-	upgrade_packages $names
+	held=$(held_packages $names)
+	# shellcheck disable=SC2086  # words
+	[ -n "$held" ] || upgrade_packages $names
 	vendor
 	finish_restarts
 	# One after the other: a Sentinel needs its Redis when it starts

@@ -164,7 +164,8 @@ def up(
         next_steps = summary() if summary else []
     note(steps.summary)
     _show_result(environment, result, json=json, verbose=verbose)
-    for line in next_steps:
+    remaining = ["", "Still to do:", *(f"  {line}" for line in result.remaining)]
+    for line in (*next_steps, *(remaining if result.remaining else ())):
         (note if json else say)(line)
     result.require_complete()
 
@@ -343,6 +344,7 @@ def restart(environment: Environment, rolling: bool = False, confirm: str = "") 
     """Restart Redis and Sentinel on all nodes."""
     from redis_ha.cluster.changing import restart as cluster_restart
     from redis_ha.cluster.reading import query
+    from redis_ha.provision import programs
 
     if not rolling:
         require_permission(environment, "restart", confirm)
@@ -352,6 +354,7 @@ def restart(environment: Environment, rolling: bool = False, confirm: str = "") 
     with environment.changing(), output.spinner("restarting") as log:
         if rolling:
             cluster_restart.restart_rolling(environment, log)
+            programs.reload_services(environment, note)
         else:
             cluster_restart.restart_all(environment, log)
     say("restarted")
@@ -362,14 +365,17 @@ def upgrade(environment: Environment) -> None:
     """Install newer Redis packages, one node at a time.
 
     The master is last, after a switchover: no acknowledged write is lost.
+    It also reloads each proxy whose HAProxy has been updated.
     """
+    from redis_ha.provision import programs
     from redis_ha.provision import upgrade as provision_upgrade
 
     provision_upgrade.require_packages(environment)
     environment = require_servers(environment)
     with environment.changing():
         with output.spinner("looking for newer packages"):
-            pending = provision_upgrade.pending(environment)
+            found = provision_upgrade.check(environment)
+        pending = {name: changes for name, changes in found.items() if changes}
         for line in provision_upgrade.neighbour_warnings(environment, pending):
             note(line)
         for node, packages in pending.items():
@@ -377,7 +383,10 @@ def upgrade(environment: Environment) -> None:
         unfinished_undo.confirm(environment, pending)
         with output.Steps(listed=True) as steps:
             provision_upgrade.run(environment, pending, steps.add, progress)
-    say(f"upgraded: {', '.join(pending)}" if pending else "all packages are up to date")
+        upgraded = dict.fromkeys([*pending, *programs.reload_services(environment, note)])
+    lines = [f"upgraded: {', '.join(upgraded)}"] if upgraded else []
+    lines += provision_upgrade.holds(found)
+    say("\n".join(lines) or "all packages are up to date")
 
 
 @environment_task(

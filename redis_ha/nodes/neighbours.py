@@ -5,14 +5,16 @@ neighbours and their ports without their inventories, even while they are stoppe
 """
 
 import re
+import shlex
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 
 from pydantic import TypeAdapter, ValidationError
 
-from redis_ha.concurrency import for_each
-from redis_ha.errors import RedisHaError, Unreachable
+from redis_ha.concurrency import for_each, for_reachable
+from redis_ha.errors import RedisHaError
+from redis_ha.inventory.files import INVENTORIES, SUFFIX
 from redis_ha.nodes import Node, identity, list_folder, read_file, release, write_file
 from redis_ha.nodes.identity import Owner
 from redis_ha.places import CMD
@@ -59,9 +61,12 @@ class Registration:
     data: str = ""
     maxmemory_bytes: int = 0
 
-    def command(self, task: str) -> str:
-        """Return the command line that runs a task on this set."""
-        return printable(f"`{CMD} {task} --inventory {self.inventory or 'NAME'}`")
+    def command(self, task: str, beside: Owner) -> str:
+        """Return the command that runs a task on this set; its inventory may be beside ours."""
+        path = beside.topology.path.parent / f"{self.inventory}{SUFFIX}"
+        needs_path = path.parent != INVENTORIES and path.is_file()
+        inventory = str(path) if needs_path else self.inventory or "NAME"
+        return printable(f"`{CMD} {task} --inventory {shlex.quote(inventory)}`")
 
     @property
     def removal_advice(self) -> str:
@@ -106,6 +111,19 @@ def on_node(environment: Owner, node: Node) -> list[Registration]:
     return [entry for instance, entry in sets.items() if instance != node.layout.instance]
 
 
+def using(environment: Owner, address: str) -> list[Registration]:
+    """Return the neighbours whose applied inventory has a machine, without asking that machine."""
+
+    def find(node: Node) -> list[Registration]:
+        others = on_node(environment, node)
+        paths = {Layout.of(entry.instance).path(identity.INVENTORY): entry for entry in others}
+        texts = node.read(*paths) if paths else {}
+        return [paths[path] for path, text in texts.items() if f'"{address}"' in (text or "")]
+
+    found = for_reachable(_machines(environment), find).values()
+    return [*{entry.instance: entry for entries in found for entry in entries}.values()]
+
+
 def foreign_servers(environment: Owner, node: Node) -> list[str]:
     """Describe the running servers of a node that belong to no set, as after `leave`."""
     if not isinstance(environment.provider, ExistingMachines):
@@ -146,15 +164,8 @@ def _read_machines(environment: Owner) -> list[tuple[Node, dict[str, Registratio
     Raises:
         CommandFailed: a machine answers, but its sets cannot be read.
     """
-
-    def read(node: Node) -> dict[str, Registration] | None:
-        try:
-            return read_sets(node)
-        except Unreachable:
-            return None
-
-    results = for_each(_machines(environment), read)
-    return [(environment.nodes[name], sets) for name, sets in results.items() if sets is not None]
+    results = for_reachable(_machines(environment), read_sets)
+    return [(environment.nodes[name], sets) for name, sets in results.items()]
 
 
 def require_own_name(environment: Owner) -> None:
@@ -199,7 +210,8 @@ def require_room(environment: Owner) -> None:
                     f"{entry} was installed by hand or by a release before {FIRST_RELEASE}, and "
                     "cannot share the machine yet; nothing was changed",
                     node=node.name,
-                    fix=f"first run {entry.command('up')} for that set; {entry.removal_advice}",
+                    fix=f"first run {entry.command('up', environment)} for that set; "
+                    f"{entry.removal_advice}",
                 )
         taken = _taken_ports(node, own, sets.values()) if sets or node.layout.instance else {}
         for port, key in node.processes.ports.items():

@@ -12,6 +12,7 @@ from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, periods, reachable, wait
 from redis_ha.cluster.changing.gate import Intent
 from redis_ha.cluster.judging import processes
+from redis_ha.cluster.judging.failover import size_warnings
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient, suspended
 from redis_ha.cluster.state import Snapshot
@@ -55,12 +56,14 @@ class UpResult:
         service_problems: processes that do not work, and essential roles that failed.
         machine_problems: why existing machines were skipped, by name. None of them runs Redis or a
             Sentinel.
+        remaining: what the operator still has to do after a change of the nodes.
     """
 
     snapshot: Snapshot
     missing: Mapping[str, Diagnosis]
     service_problems: Sequence[str]
     machine_problems: Mapping[str, str]
+    remaining: Sequence[str] = ()
 
     @property
     def missing_services(self) -> dict[str, Diagnosis]:
@@ -161,10 +164,12 @@ def up(
     with opened as file, environment.changing(), display, changes.reported(environment):
         nodes = _start_nodes(run, file, changes.others, only_required=only_required)
         snapshot = _provision_servers(nodes, file)
+        remaining = [*map(str, size_warnings(environment.topology)), *nodes.removal.remaining]
         if only_required:
             new_set.finish(environment)
-            return UpResult(snapshot, {}, [], nodes.unusable)
-        return _provision_services(nodes.run, snapshot, nodes.unusable)
+            return UpResult(snapshot, {}, [], nodes.unusable, remaining)
+        result = _provision_services(nodes.run, snapshot, nodes.unusable)
+        return replace(result, remaining=remaining)
 
 
 def start_nodes(run: ScriptRun) -> ScriptRun:

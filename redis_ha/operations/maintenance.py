@@ -5,7 +5,7 @@ Sentinel nor a guard promotes a replica. Each maintenance is stored as an empty 
 node, so it survives a reboot, and the other guards can report it while the node is down.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from redis_ha.cluster.changing import reachable, wait
 from redis_ha.cluster.judging import guards, health
@@ -44,7 +44,9 @@ def begin(environment: Environment, target: str, log: Log) -> str:
     steps = []
     if target != ALL:
         node = environment.node(target)
-        steps = [_step_for(node, other) for other in neighbours.on_node(environment, node)]
+        steps = [
+            _step_for(environment, node, other) for other in neighbours.on_node(environment, node)
+        ]
         for server in neighbours.foreign_servers(environment, node):
             steps.append(f"check that {server} can stop too: redis-ha does not manage it")
         _move_master(environment, target, log)
@@ -65,29 +67,30 @@ def begin(environment: Environment, target: str, log: Log) -> str:
     return f"{target} is in maintenance: it may be stopped, and is never promoted"
 
 
-def _step_for(node: Node, neighbour: Registration) -> str:
+def _step_for(environment: Environment, node: Node, neighbour: Registration) -> str:
     """Return what to run for a neighbour. Without its passwords, its health is unknown here.
 
     Raises:
         CheckFailed: it has approved another machine, and stopping both could stop both sets.
     """
-    theirs = _in_maintenance(node, Layout.of(neighbour.instance))
+    theirs = _in_maintenance(node, Layout.of(neighbour.instance)) - {ALL}
     is_prepared = neighbour.address in theirs
     if not is_prepared and (others := theirs - _in_maintenance(node, node.layout)):
         raise CheckFailed(
             f"{neighbour} shares {node.name}, and has {', '.join(sorted(others))} in maintenance; "
             "nothing was changed",
-            fix=f"first end that with {neighbour.command('maintenance NODE off')}",
+            fix=f"first end that with {neighbour.command('maintenance NODE off', environment)}",
         )
     if neighbour.data and not is_prepared:
-        return f"run {neighbour.command(f'maintenance {neighbour.node} on')}"
-    return f"check that {neighbour.command('status')} shows no problem on its other machines"
+        return f"run {neighbour.command(f'maintenance {neighbour.node} on', environment)}"
+    status = neighbour.command("status", environment)
+    return f"check that {status} shows no problem on its other machines"
 
 
 def _in_maintenance(node: Node, layout: Layout) -> set[str]:
-    """Return the addresses that a set of this machine has in maintenance."""
+    """Return the addresses that a set of this machine has in maintenance, and `ALL` if paused."""
     folder = layout.path(f"{STATE}/{MAINTENANCE}")
-    return {*list_folder(node, folder)} - {ALL}
+    return {*list_folder(node, folder)}
 
 
 def end(environment: Environment, target: str) -> str:
@@ -104,7 +107,27 @@ def end(environment: Environment, target: str) -> str:
         wait.require(environment, lambda now: target in _in_sync(now), f"{target} is in sync")
     snapshot = _wait_until_known(environment, entry, is_on=False)
     result = "the pause has ended" if target == ALL else f"{target} is back and in sync"
-    return f"{result}; other maintenance still pauses failover" if is_paused(snapshot) else result
+    if is_paused(snapshot):
+        result += "; other maintenance still pauses failover"
+    return "\n  ".join([result, *_remaining_steps(environment, target)])
+
+
+def _remaining_steps(environment: Environment, target: str) -> list[str]:
+    """Return how to end the maintenance that neighbours still have on these machines."""
+
+    def find(node: Node) -> Iterator[str]:
+        try:
+            for other in neighbours.on_node(environment, node):
+                entries = _in_maintenance(node, Layout.of(other.instance))
+                for entry, name in ((other.address, other.node), (ALL, ALL)):
+                    if entry in entries:
+                        command = other.command(f"maintenance {name} off", environment)
+                        yield f"{other} is still in maintenance: run {command}"
+        except RedisHaError as error:
+            yield f"other sets may still be in maintenance: {error}"
+
+    nodes = [node for node in environment.redis_nodes if target in (ALL, node.name)]
+    return [*dict.fromkeys(step for node in nodes for step in find(node))]
 
 
 def _entry(environment: Environment, target: str) -> str:

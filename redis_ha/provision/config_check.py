@@ -35,7 +35,7 @@ def require_complete_templates(topology: Inventory) -> None:
     if is_adopted(topology):  # its servers keep their own files
         return
     if (access := topology.table(Access)).wants_users is None:  # a new set then gets users
-        topology = topology.with_tables(replace(access, users=True))
+        topology = topology.with_tables(replace(access, users=()))
     texts = planned_texts(topology)
     for spec in topology.nodes:
         for process in topology.processes(spec).of(*TEMPLATES):

@@ -31,4 +31,6 @@ VARIABLES = Hook[Callable[[Environment, Node, Facts], Mapping[str, object]]](
     "provision", "variables"
 )
 SETTLE = Hook[Callable[[Environment, Node], None]]("provision", "settle")
+RUNS_OLD_PROGRAM = Hook[Callable[[Environment, Node], bool]]("provision", "runs_old_program")
+RELOAD = Hook[Callable[[Environment, Node], None]]("provision", "reload")
 INITIAL_CONFIG = Hook[Callable[[Environment, Node, Process, str], str]]("provision", "told")

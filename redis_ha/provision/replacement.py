@@ -53,11 +53,13 @@ class Removal:
     Args:
         needed: the ones that still run, because the master accepts no writes without them.
         changes: what has been done so far, for the message of a later error.
+        remaining: what the operator still has to do before they can be switched off.
     """
 
     addresses: Collection[str] = ()
     needed: Sequence[Node] = ()
     changes: Sequence[str] = ()
+    remaining: Sequence[str] = ()
 
 
 def require_known_machines(environment: Environment, confirm: Confirm) -> None:
@@ -239,6 +241,11 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
         if snapshot.master in leaving:
             _move_master(previous, snapshot, leaving, log)
             changes.append(f"moved the master away from {snapshot.master}")
+    remaining = [
+        line
+        for node in removed
+        for line in _other_users(environment, node, is_silent=node in silent)
+    ]
     if removed:
         records.begin(environment, running)
     for node in silent:
@@ -246,7 +253,28 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     _stop([node for node in running if node not in needed], log)
     if stopped := [node.name for node in removed if node not in (*silent, *needed)]:
         changes.append(f"stopped {', '.join(stopped)}")
-    return Removal({node.address for node in removed}, needed, changes)
+    return Removal({node.address for node in removed}, needed, changes, remaining)
+
+
+def _other_users(environment: Environment, node: Node, *, is_silent: bool) -> Iterator[str]:
+    """Yield a line for each set and each other Redis that still uses a removed machine."""
+    machine = f"the old machine {node.address}"
+    try:
+        if is_silent:
+            sets, servers = neighbours.using(environment, node.address), []
+        else:
+            sets = neighbours.on_node(environment, node)
+            servers = neighbours.foreign_servers(environment, node)
+    except RedisHaError as error:  # a broken machine must not prevent its own replacement
+        yield f"other sets may still use {machine}: {error}"
+        return
+    for other in sets:
+        yield (
+            f"{other} still uses {machine}: change its inventory too, unless it extends this one, "
+            f"and run {other.command('up', environment)}"
+        )
+    for server in servers:
+        yield f"{server} still runs on {machine}: redis-ha does not manage it"
 
 
 def _move_master(
@@ -342,7 +370,7 @@ def _rejoin_advice(environment: Environment, node: Node) -> str:
 
 def _stop(nodes: Sequence[Node], log: Log) -> None:
     for node in nodes:
-        log(f"{_label(node)}: its services stop and stay down; its data remain")
+        log(f"{_label(node)}: this set's services stop and stay down; its data remain")
     machines.stop_services(nodes, log)
     for node in nodes:
         neighbours.deregister(node)

@@ -38,10 +38,12 @@ class Pending:
 
     Args:
         restarts: processes that still run the program of an old package.
+        held: newer packages that are on hold, and so are not a pending change.
     """
 
     changes: tuple[NewerPackage, ...]
     restarts: tuple[str, ...]
+    held: tuple[NewerPackage, ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.changes or self.restarts)
@@ -74,23 +76,39 @@ def require_packages(environment: Environment) -> None:
         )
 
 
-def pending(environment: Environment) -> Todo:
-    """Return the pending changes of the Redis nodes that have any. Nothing is installed.
+def check(environment: Environment) -> dict[str, Pending]:
+    """Return what an upgrade would do on each server node. Nothing is installed.
 
     Raises:
         CommandFailed: a node cannot check, for example because it cannot fetch package lists.
     """
-    changes = for_each(environment.server_nodes, _check)
-    return {name: change for name, change in changes.items() if change}
+    return for_each(environment.server_nodes, _check)
+
+
+def pending(environment: Environment) -> Todo:
+    """Return the result of `check` for the nodes that have a pending change."""
+    return {name: change for name, change in check(environment).items() if change}
+
+
+def holds(found: dict[str, Pending]) -> Iterator[str]:
+    """Yield a line for each node on which a hold keeps back a newer package."""
+    for name, held in ((name, node.held) for name, node in found.items() if node.held):
+        packages = " ".join(newer.package for newer in held)
+        yield (
+            f"{name}: on hold, and not upgraded: {', '.join(map(str, held))}; to upgrade, run "
+            f"`{CMD} run --node {name} -- sudo apt-mark unhold {packages}`, then `{CMD} upgrade`"
+        )
 
 
 def neighbour_warnings(environment: Environment, todo: Todo) -> Iterator[str]:
     """Yield a warning if the new packages also replace the program of other sets."""
     nodes = [environment.nodes[name] for name, change in todo.items() if change.changes]
     if others := neighbours.describe(environment, nodes):
+        sets = (entry for node in nodes for entry in neighbours.on_node(environment, node))
+        commands = " and ".join(sorted({entry.command("upgrade", environment) for entry in sets}))
         yield (
             f"warning: the packages are shared with {others}. Those servers run the old "
-            f"version until they restart: run `{CMD} upgrade --inventory NAME` for each other set"
+            f"version until they restart{commands and f': run {commands}'}"
         )
 
 
@@ -130,14 +148,16 @@ def _check(node: Node) -> Pending:
     with uploaded(node, SCRIPT) as script:
         flags = ("--check", *_processes(node))
         result = script.run(*flags, timeout_s=provision_scripts.SCRIPT_TIMEOUT_S)
-    changes, restarts = [], []
+    changes, restarts, held = [], [], []
     for line in result.stdout.splitlines():
         match line.split():
             case ["package", name, old, new]:
                 changes.append(NewerPackage(name, old, new))
+            case ["held", name, old, new]:
+                held.append(NewerPackage(name, old, new))
             case ["restart", process]:
                 restarts.append(process)
-    return Pending(tuple(changes), tuple(restarts))
+    return Pending(tuple(changes), tuple(restarts), tuple(held))
 
 
 def _processes(node: Node) -> tuple[str, ...]:

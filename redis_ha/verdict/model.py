@@ -65,7 +65,7 @@ class Verdict:
     @property
     def failover_line(self) -> str:
         if self.connectivity_problem or any(
-            obstacle.kind == Kind.UNREACHABLE for obstacle in self.obstacles
+            obstacle.kind in (Kind.UNREACHABLE, Kind.NOT_APPLIED) for obstacle in self.obstacles
         ):
             return "this machine cannot tell whether a failover would work"
         verb = "would work" if self.is_ready else "would not work"

@@ -19,7 +19,7 @@ from redis_ha.cluster.judging import (
     units,
     witnesses,
 )
-from redis_ha.cluster.judging.failover import Failover, layout_warnings
+from redis_ha.cluster.judging.failover import Failover, layout_warnings, size_warnings
 from redis_ha.cluster.judging.handover_obstacles import read_obstacles
 from redis_ha.cluster.reading import certificates, client, query
 from redis_ha.cluster.state import Snapshot
@@ -29,12 +29,14 @@ from redis_ha.nodes import release, unfinished_move
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, ExistingMachines
-from redis_ha.provision import runtime_drift
+from redis_ha.provision import programs, runtime_drift
 from redis_ha.roles.guard import NAME as GUARD
-from redis_ha.verdict import changes
+from redis_ha.verdict import applied, changes
 from redis_ha.verdict.differences import node_differences
 from redis_ha.verdict.model import Verdict
 from redis_ha.wait import now_s, pause_until
+
+PARALLEL_CHECKS = 8
 
 
 def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> Verdict:
@@ -111,6 +113,7 @@ def _judge(
     served = certificates.of_answering(environment, snapshot)
     snapshot = witnesses.with_unreachable(snapshot, stopped)
     findings = [*diagnose(snapshot), *health.warnings(snapshot), *certificates.warnings(served)]
+    findings += certificates.ca_warnings(environment, served)
     findings += old_votes.warnings(snapshot)
     findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
     verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
@@ -138,6 +141,7 @@ def judge_guarded(
 ) -> Verdict:
     """Return the verdict on the servers of an inventory. It needs only the Redis protocol."""
     snapshot, layout = guarded.snapshot, layout_warnings(environment.topology)
+    layout += size_warnings(environment.topology)
     failover = Failover(snapshot, guarded.view.min_replicas, guarded.held)
 
     def diagnose(seen: Snapshot) -> list[Diagnosis]:
@@ -149,7 +153,8 @@ def judge_guarded(
 
 def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]) -> Verdict:
     """Return the verdict on the servers, plus the findings that need access to their nodes."""
-    with ThreadPoolExecutor() as pool:  # a login on a node takes longer than a query of a server
+    # A login on a node takes longer than a query of a server.
+    with ThreadPoolExecutor(PARALLEL_CHECKS) as pool:
         releases = pool.submit(release.read_others, environment.redis_nodes)
         replaced = pool.submit(guards.read_replaced, environment)
         files = pool.submit(processes.diagnose_files, environment)
@@ -157,6 +162,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         checks.append(pool.submit(stray_files.diagnose, environment))
         checks.append(pool.submit(units.diagnose, environment))
         checks.append(pool.submit(shared_machines.diagnose, environment))
+        checks.append(pool.submit(programs.diagnose, environment))
+        recorded = pool.submit(applied.read, environment)
         snapshot, others = read_snapshot(), releases.result()
         stops = pool.submit(processes.diagnose_stops, environment, snapshot)
         guardless = {name for name, installed in others.items() if not installed.has_guard}
@@ -183,7 +190,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             *release.diagnose(others),
         ]
     findings = _with_stopped_guards(findings, states)
-    return replace(found, findings=findings, states=states, replaced=replaced.result())
+    found = replace(found, findings=findings, states=states, replaced=replaced.result())
+    return applied.compare(environment, recorded.result(), found)
 
 
 def _with_start_advice(stop: Diagnosis) -> Diagnosis:

@@ -57,6 +57,20 @@ restarted() {
 	[ "${lines[-1]}" = 'restart sentinel' ]
 }
 
+@test "a held package with a newer version is listed, and keeps back the others" {
+	debian_machine
+	echo 'hold installed 1.0' >"$installed/redis-server"
+	stub apt-cache 'printf "%s:\n  Installed: 1.0\n  Candidate: 2.0\n" "${*: -1}"'
+	upgrade --check
+	[ "$output" = 'held redis-server 1.0 2.0' ]
+	upgrade
+	[ "$status" -eq 0 ]
+	[ "$(cat "$installed"/redis-{server,tools})" = $'hold installed 1.0\ninstall installed 1.0' ]
+	stub apt-cache 'printf "%s:\n  Installed: 1.0\n  Candidate: 1.0\n" "${*: -1}"'
+	upgrade --check
+	[[ $output != *held* ]]
+}
+
 @test "an upgrade restarts Redis, then Sentinel" {
 	debian_machine
 	for unit in "$running"/*; do date -d '1 hour ago' >"$unit"; done

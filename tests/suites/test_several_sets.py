@@ -242,10 +242,10 @@ def test_both_sets_survive_the_loss_of_a_machine(
 
 def test_maintenance_needs_both_sets_on_the_same_machine(sessions, cache):
     first = succeeded(cache.inv("maintenance", "redis1", "on")).out
-    assert f"maintenance redis1 on --inventory {NAME} " in first
+    assert f"maintenance redis1 on --inventory {sessions.inv.inventory} " in first
     assert sessions.inv("maintenance", "redis2", "on").status == 1
     second = succeeded(sessions.inv("maintenance", "redis1", "on")).out
-    assert f"status --inventory {NAME}-cache " in second
+    assert f"status --inventory {cache.inv.inventory} " in second
     for shared in (sessions, cache):
         succeeded(shared.inv("maintenance", "redis1", "off"))
 

@@ -13,6 +13,9 @@ from redis_ha.cluster.state import NO_FAILOVER, RedisState, SentinelState, Snaps
 from redis_ha.errors import Diagnosis
 from redis_ha.inventory import Inventory
 from redis_ha.kinds import Kind
+from redis_ha.places import CMD
+
+USUAL_NODES = 3
 
 
 @dataclass(frozen=True)
@@ -174,3 +177,29 @@ def layout_warnings(topology: Inventory) -> list[Diagnosis]:
     else:
         return []
     return [Diagnosis(f"this set can never fail over: {problem}", fix=fix, kind=Kind.LAYOUT)]
+
+
+def size_warnings(topology: Inventory) -> Iterator[Diagnosis]:
+    """Yield a warning for each limit that was not raised when the set grew beyond three nodes."""
+
+    def warning(problem: str, setting: str, more: str = "") -> Diagnosis:
+        fix = f"set `{setting}` and run `{CMD} up`{more}"
+        return Diagnosis(problem, fix=fix, kind=Kind.OUTGROWN)
+
+    nodes, replicas = len(topology.redis_nodes), topology.redis.min_replicas_to_write
+    if 0 < replicas < (half := nodes // 2):  # 0 gives up the promise on purpose
+        yield warning(
+            f"with {nodes} Redis nodes, a failover can lose a write that fewer than {half} "
+            "replicas have confirmed",
+            f"redis.min_replicas_to_write = {half}",
+            f", and have clients send `WAIT {half}`",
+        )
+    sentinels, quorum = (
+        sum(len(node.sentinels) for node in topology.nodes),
+        topology.sentinel.quorum,
+    )
+    if len(topology.server_nodes) > USUAL_NODES and quorum < (majority := sentinels // 2 + 1):
+        yield warning(
+            f"{quorum} of the {sentinels} Sentinels can replace a master that the others reach",
+            f"sentinel.quorum = {majority}",
+        )

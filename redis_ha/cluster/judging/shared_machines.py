@@ -1,7 +1,6 @@
-"""Findings about what the sets of a machine share: the program and the disk."""
+"""Findings about the disk that the sets of a machine share."""
 
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 
 from redis_ha.cluster.judging.storage import FREE_SPACE
 from redis_ha.concurrency import run_each
@@ -9,11 +8,8 @@ from redis_ha.errors import Diagnosis
 from redis_ha.kinds import Kind
 from redis_ha.nodes import Node, neighbours
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import CMD
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import MIB
-
-START_TIME = "%a %Y-%m-%d %H:%M:%S UTC"
 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:
@@ -24,28 +20,8 @@ def diagnose(environment: Environment) -> list[Diagnosis]:
 
 def _warnings(environment: Environment, node: Node) -> Iterator[Diagnosis]:
     others = neighbours.on_node(environment, node)
-    if others and _runs_old_program(node):
-        yield Diagnosis(
-            "Redis was upgraded on this machine, but this set still runs the old version",
-            node=node.name,
-            fix=f"`{CMD} upgrade` restarts one node at a time",
-            kind=Kind.OLD_PROGRAM,
-        )
     if node.processes.of(REDIS) and (folders := [entry.data for entry in others if entry.data]):
         yield from _low_disk(node, [node.layout.data, *folders])
-
-
-def _runs_old_program(node: Node) -> bool:
-    """Return True if the program is newer than a server, as `systemd_outdated` in services.sh."""
-    program = f"{node.layout.programs or '/usr/bin'}/redis-server"
-    changed_s = int(node.run("stat", "-Lc", "%Z", program).stdout)
-    show = ("env", "TZ=UTC", "systemctl", "show", "--property=ExecMainStartTimestamp", "--value")
-    output = node.run(*show, *(unit for server in node.servers for unit in server.units)).stdout
-    return any(
-        datetime.strptime(line, START_TIME).replace(tzinfo=UTC).timestamp() < changed_s
-        for line in output.splitlines()
-        if line.endswith("UTC")
-    )
 
 
 def _low_disk(node: Node, folders: Sequence[str]) -> Iterator[Diagnosis]:

@@ -1,7 +1,7 @@
 """The certificates that Redis and the Sentinels present, read from new connections."""
 
 import ssl
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
@@ -105,9 +105,29 @@ def warnings(certificates: Iterable[ServedCertificate]) -> Iterator[Diagnosis]:
             yield Diagnosis(problem, certificate.server, fix=fix, kind=Kind.CERTIFICATE_ENDS)
 
 
+def ca_warnings(environment: Environment, served: Sequence[ServedCertificate]) -> list[Diagnosis]:
+    """Return a warning if the CA of the servers expires soon, and no later one is trusted."""
+    if not served:
+        return []
+    trusted = environment.client_options("redis")["tls"].get_ca_certs()
+    issuers = {certificate.issuer for certificate in served}
+    # The issuer may be an intermediate CA, which only the servers have.
+    used = [ca for ca in trusted if _common_name(ca["subject"]) in issuers] or trusted
+    ca = ServedCertificate("the CA", until=max(map(_expiry, used), default=None))
+    if not ca.ends_soon:
+        return []
+    fix = f"`{RENEW} --ca` replaces it, unless you provide your own certificates"
+    problem = f"expires on {ca.until:%Y-%m-%d}"
+    return [Diagnosis(problem, ca.server, fix=fix, kind=Kind.CERTIFICATE_ENDS)]
+
+
+def _expiry(certificate: dict[str, Any]) -> datetime:
+    return datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
+
+
 def _parsed(server: Server, certificate: dict[str, Any]) -> ServedCertificate:
     """Convert the result of `getpeercert`."""
-    until = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
+    until = _expiry(certificate)
     expired = Diagnosis("has an expired certificate", server.name, kind=Kind.CERTIFICATE)
     problem = expired if until < datetime.now(UTC) else None
     subject, issuer = (_common_name(certificate[part]) for part in ("subject", "issuer"))

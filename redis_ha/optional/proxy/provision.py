@@ -5,7 +5,7 @@ from dataclasses import replace
 from math import ceil
 
 from redis_ha.cluster.judging.guards import FULL_PROXY
-from redis_ha.errors import NotStarted
+from redis_ha.errors import CommandFailed, NotStarted, RedisHaError
 from redis_ha.guard.timing import Timing, fenced_lag_s
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
@@ -15,6 +15,7 @@ from redis_ha.optional.proxy.role import CONFIG, FORMER_CONFIG, NAME, Proxy
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import hooks
 from redis_ha.tool import locate
+from redis_ha.wait import wait_until
 
 CHECK_MS, TLS_CHECK_MS = 100, 400
 """The interval at which the proxy asks each server. With TLS each check needs a handshake."""
@@ -158,6 +159,40 @@ def settle(environment: Environment, node: Node) -> None:
             )
         raise
     node.run("rm", "-f", former, sudo=True)
+
+
+@hooks.RUNS_OLD_PROGRAM.offer
+def runs_old_program(environment: Environment, node: Node) -> bool:
+    """Return True if HAProxy was replaced after the running proxy last loaded it."""
+    try:
+        return proxy_service.read_status(environment, node).runs_old_program
+    except CommandFailed:
+        if node.units.is_active(NAME):
+            raise
+        return False
+
+
+@hooks.RELOAD.offer
+def reload(environment: Environment, node: Node) -> None:
+    """Make the proxy run the installed HAProxy, and wait until it has checked all servers.
+
+    Raises:
+        RedisHaError: the new program refuses the configuration, or does not take over.
+    """
+    if node.is_machine:
+        node.run("systemctl", "reload", node.processes.named(NAME).unit, sudo=True)
+    elif pid := node.units.pid(NAME):
+        node.run("kill", "-USR2", str(pid))
+
+    def has_taken_over() -> bool:
+        try:
+            return not runs_old_program(environment, node)
+        except RedisHaError:  # the workers are changing over
+            return False
+
+    what = f"{node.name}: the proxy runs its new program"
+    wait_until(has_taken_over, what=what, timeout_s=proxy_service.STATUS_TIMEOUT_S)
+    proxy_service.wait_ready(environment, node)
 
 
 def takes_writes(replicas: int) -> str:

@@ -10,11 +10,13 @@ import pytest
 from redis_ha.backup import rdb, result
 from redis_ha.cluster.judging import existing
 from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor import credentials, reading, source
 from redis_ha.monitor.check import Check, State
 from redis_ha.monitor.services import Machine, write_services
-from redis_ha.operations import rotation
+from redis_ha.nodes import certificates
+from redis_ha.operations import renewal, rotation
 from redis_ha.secrets import Secrets
 from tests.unit.procedures import sets
 from tests.unit.procedures.steps import finder, scraper
@@ -171,3 +173,20 @@ def test_damaged_or_readable_credentials_are_refused_without_their_text(fake, tm
     file.chmod(0o640)
     with pytest.raises(RedisHaError, match="other users can read this file"):
         credentials.read(file)
+
+
+def test_set_without_backups_gets_no_timer_and_no_warning(fake, tmp_path):
+    fake.change(Monitor(backup_hours=0))
+    commands = write_services(fake.environment, MACHINE, tmp_path)
+    assert "-backup." not in " ".join(commands)
+    assert reading.read(opened(fake, issue(fake, tmp_path), "monitor")).warnings == []
+
+
+def test_expiring_ca_is_a_warning_until_it_is_replaced(empty, monkeypatch):
+    empty.change(Access(users=False, tls=True))
+    with monkeypatch.context() as patch:
+        patch.setattr(certificates, "CA_DAYS", 20)
+        empty.provision()
+    assert scraper(empty)()["warning certificate_ends the CA"] == 1
+    renewal.replace_authority(empty.environment, empty.on_step, empty.log, bool)
+    assert "warning certificate_ends the CA" not in scraper(empty)()

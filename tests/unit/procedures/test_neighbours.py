@@ -9,13 +9,15 @@ from redis_ha.cluster.judging import shared_machines
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.faults.target import make_target
 from redis_ha.kinds import Kind
-from redis_ha.nodes import neighbours
+from redis_ha.nodes import identity, neighbours
 from redis_ha.operations import lifecycle, maintenance
 from redis_ha.proc import Result
 from redis_ha.provision import machines
+from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard
 from tests.unit.procedures.fake.node import FakeNode
 from tests.unit.procedures.operators import Operator, team
+from tests.unit.procedures.steps import lose
 
 __all__ = ["team"]
 
@@ -130,6 +132,26 @@ def test_maintenance_approves_no_shared_machine(anna, registered):
     anna.fake.machine("redis3").files[f"{folder}/192.0.2.12"] = b""
     with pytest.raises(CheckFailed, match=r"192\.0\.2\.12"):
         maintenance.begin(anna.environment, "redis3", print)
+
+
+@pytest.mark.parametrize(("target", "entry"), [("redis3", "192.0.2.13"), ("all", "all")])
+def test_end_of_maintenance_names_the_neighbour_that_still_has_it(anna, registered, target, entry):
+    assert "pages" not in maintenance.end(anna.environment, target)
+    path = registered.topology.layout.path(f"{guard.STATE}/maintenance/{entry}")
+    anna.fake.machine("redis3").files[path] = b""
+    command = f"maintenance {target} off --inventory pages"
+    assert command in maintenance.end(anna.environment, target)
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_replacement_names_the_neighbour_of_the_old_machine(anna, registered, is_lost):
+    if is_lost:
+        path = registered.topology.layout.path(identity.INVENTORY)
+        anna.fake.machine("redis1").files[path] = b'{"nodes": [{"address": "192.0.2.13"}]}'
+        lose(anna.fake, "redis3")
+    (line,) = lifecycle.up(anna.edit((1, 2, 4)).run(ScriptRun.for_servers)).remaining
+    assert "192.0.2.13" in line
+    assert "up --inventory pages" in line
 
 
 def begin_maintenance(operator):
