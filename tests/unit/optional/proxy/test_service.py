@@ -84,21 +84,31 @@ def test_another_page_is_refused(lines: list[str]) -> None:
         proxy_service.parse_status(lines)
 
 
-OK = "HTTP/1.1 200 OK\r\nredis-started-ms: 1800000000500\r\nredis-votes: a=2 b=1\r\n"
+OK = "HTTP/1.1 200 OK\r\nredis-started-ms: 4000000000500\r\nredis-votes: a=2 b=1\r\n"
 PLAIN = f"{OK}connection: close\r\n\r\n# a,b,\n1,2,\n3,4,\n"
 CHUNKED = f"{OK}Transfer-Encoding: chunked\r\n\r\n9\r\n# a,b,\n1,\r\n8\r\n2,\n3,4,\n\r\n0\r\n\r\n"
 
 
 @pytest.mark.parametrize("answer", [PLAIN, CHUNKED], ids=["HAProxy 3.0", "HAProxy 2.6"])
 @pytest.mark.parametrize(
-    ("changed_s", "age"), [(1800000000.4, b"current"), (1800000000.6, b"older")]
+    ("changed_s", "age"), [(4000000000.4, b"current"), (4000000000.6, b"older")]
 )
 def test_script_prints_the_page_of_both_versions(
     answer: str, changed_s: float, age: bytes, tmp_path: Path
 ) -> None:
+    expected = b"file %s\nvotes a=2 b=1\n# a,b,\n1,2,\n3,4,\n" % age
+    assert run_script(answer, changed_s, tmp_path) == expected
+
+
+def test_script_reports_a_program_that_is_newer_than_the_worker(tmp_path: Path) -> None:
+    output = run_script(PLAIN.replace("4000000000500", "1000"), 0, tmp_path)
+    assert output.startswith(b"file current\nvotes a=2 b=1\nprogram older\n# ")
+
+
+def run_script(answer: str, changed_s: float, tmp_path: Path) -> bytes:
     (tmp_path / "cfg").touch()
     os.utime(tmp_path / "cfg", (changed_s, changed_s))
-    script = (FILES / "proxy/status.sh").read_text()
+    script = (FILES / "proxy/status.sh").read_text().replace("-v haproxy", "-v bash")
     opened = 'exec 3<>"/dev/tcp/$1/$2"'
     assert opened in script
     (tmp_path / "answer").write_bytes(answer.encode())
@@ -111,7 +121,7 @@ def test_script_prints_the_page_of_both_versions(
         capture_output=True,
         check=True,
     )
-    assert result.stdout == b"file %s\nvotes a=2 b=1\n# a,b,\n1,2,\n3,4,\n" % age
+    return result.stdout
 
 
 NAMED2 = {"redis2": 2, "redis1": 1}
