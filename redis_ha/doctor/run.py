@@ -10,7 +10,16 @@ from redis_ha.cluster.changing import handover
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each, run_each
-from redis_ha.doctor import firewall, hooks, host, loading, local_clients, rules, server_rules
+from redis_ha.doctor import (
+    firewall,
+    hooks,
+    host,
+    loading,
+    local_clients,
+    rules,
+    server_rules,
+    sizing,
+)
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.finding import Finding, Requirement, Severity
@@ -64,7 +73,7 @@ AUTOMATIC = {
 RENDERED = {
     rules.HOSTNAMES: f"addresses instead of hostnames: `{CMD} provision` sets them",
     **loading.BY_INVENTORY,
-    "repl-backlog-size": f"`{CMD} provision` derives it from `redis.maxmemory`",
+    "repl-backlog-size": f"`{CMD} provision` sets it from `redis.directives` or `redis.maxmemory`",
 }
 
 
@@ -220,12 +229,14 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
                 for finding in check_files(runtime_drift.with_runtime_settings(texts, changed))
                 if finding not in reported
             ]
+    elif not is_adopted(topology):
+        planned += sizing.check_inventory(topology.redis)
     joined = rules.join_findings(findings)
     return joined if is_adopted(topology) else [*map(_for_inventory, joined)]
 
 
 def _for_inventory(finding: Finding) -> Finding:
-    """Replace the advice for a directive that an inventory refuses."""
+    """Replace the advice for a directive that `provision` renders."""
     return replace(finding, better=RENDERED.get(finding.kind or finding.setting, finding.better))
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import redis_replies
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
-from redis_ha.doctor import hello_channel
+from redis_ha.doctor import hello_channel, sizing
 from redis_ha.doctor.eviction import policy_findings
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.finding import Finding, Severity
@@ -199,6 +199,7 @@ def check_running(snapshot: Snapshot) -> list[Finding]:
         for rule in (memory_use, replication_buffers)
         for finding in rule(node)
     ]
+    findings += sizing.check_running(snapshot)
     findings += hello_channel.publishers(snapshot)
     return [*findings, *map(_many_clients, health.crowded_servers(snapshot))]
 

@@ -1,4 +1,4 @@
-"""Check settings that may leave no room for the keys: fewer databases, or a lower `maxmemory`."""
+"""Check settings that may leave no room for the keys: fewer databases, or less memory for them."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -20,13 +20,16 @@ from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import has_new_port
 from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
+from redis_ha.roles.redis import BACKLOG_SIZE
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.text import MIB
 
 DATABASE_SCRIPT = "provision/redis/highest-database.sh"
 REWRITE_STEP = "append-only file"
-DEFAULTS = {"databases": "16", "maxmemory": "0"}
-OLD_VALUES_FIRST = f"first run `{CMD} up` with the old `redis.databases` and `redis.maxmemory`"
+DEFAULTS = {"databases": "16", "maxmemory": "0", BACKLOG_SIZE: str(MIB)}
+OLD_VALUES_FIRST = (
+    f"first run `{CMD} up` with the old `redis.databases`, `redis.maxmemory` and `{BACKLOG_SIZE}`"
+)
 
 
 @dataclass(frozen=True)
@@ -55,9 +58,11 @@ def _reductions(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Reducti
 
     table = run.environment.topology.redis
     limit = table.maxmemory_bytes
+    backlog = table.chosen_backlog if limit else 0
     return Reductions(
         reduced("databases", lambda old: old > table.databases),
-        reduced("maxmemory", lambda old: bool(limit) and not 0 < old <= limit),
+        reduced("maxmemory", lambda old: bool(limit) and not 0 < old <= limit)
+        + reduced(BACKLOG_SIZE, lambda old: old < backlog),
     )
 
 
@@ -248,15 +253,26 @@ def _require_memory(run: ScriptRun, snapshot: Snapshot, names: Collection[str]) 
         f"Redis would {effect}"
     )
     fix = "raise it, or allow that with `--evict`"
+    if any(_backlog_of(server) < table.chosen_backlog for server in servers):
+        impact = (
+            f'with `{BACKLOG_SIZE} = "{table.backlog_size}"` the set needs {needed / MIB:,.1f} '
+            f'MiB, more than `redis.maxmemory = "{table.maxmemory}"`, and Redis would {effect}'
+        )
+        fix = "raise `redis.maxmemory`, choose a smaller backlog, or allow that with `--evict`"
     if not run.is_check:
         raise NotApplicable(impact, fix=fix)
     run.log(f"{impact}; {fix}")
 
 
+def _backlog_of(server: RedisState) -> int:
+    return int(server.settings.get(BACKLOG_SIZE, 0))
+
+
 def _needed_memory(run: ScriptRun, server: RedisState) -> int:
-    """Return the bytes that count against the new limit, allowing for the smaller backlog."""
-    size = int(server.settings.get("repl-backlog-size", 0))
-    backlog = min(size, int(server.info.get("mem_replication_backlog", 0)))
+    """Return the bytes that count against the new limit, with the new size of the backlog."""
+    backlog = min(_backlog_of(server), int(server.info.get("mem_replication_backlog", 0)))
+    if chosen := run.environment.topology.redis.chosen_backlog:
+        return memory_counted(server.info) - backlog + chosen
     is_adopted = run.environment.node(server.name).servers.adopted
     freed = 0 if is_adopted else max(0, backlog - run.environment.topology.redis.backlog_bytes)
     return memory_counted(server.info) - freed

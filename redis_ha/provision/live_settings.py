@@ -21,8 +21,8 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.places import CMD
+from redis_ha.provision import buffers, rollout, runtime_drift, unmanaged
 from redis_ha.provision import files as provision_files
-from redis_ha.provision import rollout, runtime_drift, unmanaged
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.runtime_drift import QUORUM
 from redis_ha.provision.scripts import ScriptRun
@@ -197,8 +197,9 @@ def _live_change(
     if file is None or file.current is None:
         return None
     drift = runtime_drift.redis_drift(file.text, settings)
-    values = config_file.as_config_set([(diff.key, diff.expected or ()) for diff in drift])
     outdated = config_file.differences_beside_users(file.text, file.current)
+    drift = (diff for diff in drift if not _is_tuned(run, diff, outdated))
+    values = config_file.as_config_set([(diff.key, diff.expected or ()) for diff in drift])
     if not values and not outdated:
         return None
     fixed = {diff.key[0] for diff in outdated if not _is_saved_by_rewrite(diff, settings)}
@@ -212,6 +213,15 @@ def _live_change(
         run.log(f"{node.name}: {', '.join(sorted(fixed))} {verb} a restart{also}")
         return None
     return LiveChange(node, file, values)
+
+
+def _is_tuned(run: ScriptRun, drift: SettingDiff, outdated: Sequence[SettingDiff]) -> bool:
+    """Return True if an operator has replaced our default for the replicas' limit at run time."""
+    return (
+        drift.key == buffers.LIMIT
+        and not buffers.chosen_limit(run.environment.topology.redis)
+        and all(diff.key != drift.key for diff in outdated)
+    )
 
 
 def _is_saved_by_rewrite(diff: SettingDiff, settings: Mapping[str, str]) -> bool:

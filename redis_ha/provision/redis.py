@@ -1,4 +1,4 @@
-"""The template variables of Redis's unit."""
+"""The template variables of Redis's unit and configuration."""
 
 import re
 from collections.abc import Mapping
@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.facts import describe
-from redis_ha.provision import hooks
+from redis_ha.provision import buffers, hooks
 from redis_ha.roles.redis import NAME
 
 UNIT = "unit"
@@ -31,10 +31,12 @@ def facts(environment: Environment, node: Node) -> dict[str, str | None]:
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
-    """Return the unit's own stop commands, and the names of the append-only files."""
+    """Return the unit's own stop commands, the append-only files, and the replicas' limit."""
     # systemd reads quotes as Redis does, but it expands specifiers and variables.
     names = " ".join(environment.topology.redis.aof_names).replace("%", "%%").replace("$", "$$")
+    config = files.get(node.processes.named(NAME).config) or ""
     return {
+        "replica_limit": buffers.limit_line(environment.topology.redis, config),
         "stop_commands": stop_commands(files.get(UNIT) or "", node.layout.drop_in),
         "aof_names": names,
     }

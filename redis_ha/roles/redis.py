@@ -1,5 +1,6 @@
 """Redis: one master and its replicas."""
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 
@@ -18,7 +19,17 @@ from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
 from redis_ha.templates import render
-from redis_ha.values import Contradiction, Directives, Natural, Port, Purpose, Size, Unique, table
+from redis_ha.values import (
+    DECIMAL_UNITS,
+    Contradiction,
+    Directives,
+    Natural,
+    Port,
+    Purpose,
+    Size,
+    Unique,
+    table,
+)
 
 DirectiveValues = Mapping[str, bool | int | str]
 
@@ -49,6 +60,8 @@ REDIS_KEYS = {
 }
 """The directives of the template for redis.conf, with the inventory key or environment variable
 that sets them; empty if they are fixed."""
+BACKLOG_SIZE = "repl-backlog-size"
+"""The one among them that `directives` may set."""
 SENTINEL_KEYS = {
     "bind": "",
     "port": "nodes.sentinels",
@@ -191,9 +204,16 @@ class Redis:
         return int(number) * SIZE_UNITS[self.maxmemory.removeprefix(number)]
 
     @property
+    def chosen_backlog(self) -> int:
+        """Return the bytes of the backlog in `directives`; 0 if it is not set, or is no size."""
+        text = str(self.directives.get(BACKLOG_SIZE, "")).strip("\"' ").lower()
+        size = re.fullmatch(r"([0-9]+)([kmg]?b?)", text)
+        return int(size[1]) * (SIZE_UNITS | DECIMAL_UNITS)[size[2]] if size else 0
+
+    @property
     def backlog_bytes(self) -> int:
         """Return the size of the replication backlog, which counts against the memory limit."""
-        return min(BACKLOG, self.maxmemory_bytes // BACKLOG_PARTS or BACKLOG)
+        return self.chosen_backlog or min(BACKLOG, self.maxmemory_bytes // BACKLOG_PARTS or BACKLOG)
 
     @property
     def backlog_size(self) -> str:
@@ -225,12 +245,16 @@ class Redis:
     def lines(self) -> tuple[str, ...]:
         """Return the lines for `directives`, and defaults that they may replace."""
         clients = {"maxmemory-clients": as_size(self.maxmemory_bytes // CLIENT_PARTS)}
-        return directive_lines({**DEFAULT_DIRECTIVES, **clients, **self.directives})
+        directives = {**DEFAULT_DIRECTIVES, **clients, **self.directives}
+        directives.pop(BACKLOG_SIZE, None)  # the template has its line
+        return directive_lines(directives)
 
 
 SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
 BACKLOG, BACKLOG_PARTS = 32 << 20, 8
 """The size of the replication backlog, capped at this fraction (1/N) of `maxmemory`."""
+SMALLEST_BACKLOG = 16 << 10
+"""Redis raises a smaller backlog to this size."""
 CLIENT_PARTS = 4
 """Once client buffers exceed this fraction (1/N) of `maxmemory`, Redis disconnects the largest
 clients. It would otherwise evict keys to make room for them."""
@@ -354,11 +378,24 @@ def _announcement_contradictions(settings: Redis) -> Iterator[Contradiction]:
             yield Contradiction(f"redis.directives.{name}", reason)
 
 
+def _backlog_contradictions(settings: Redis) -> Iterator[Contradiction]:
+    key = f"redis.directives.{BACKLOG_SIZE}"
+    if BACKLOG_SIZE in settings.directives and settings.chosen_backlog < SMALLEST_BACKLOG:
+        yield Contradiction(
+            key, "takes a whole number with a unit, such as `512mb`; at least `16kb`"
+        )
+    elif 0 < settings.maxmemory_bytes <= settings.chosen_backlog:
+        yield Contradiction(key, "counts towards redis.maxmemory, so it must be smaller")
+
+
 def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, priorities and the number of replicas."""
     settings = topology.table(Redis)
     keys = ADOPTED_KEYS if is_adopted(topology) else REDIS_KEYS
-    yield from directive_contradictions(NAME, settings.directives, keys)
+    refused = {name: key for name, key in keys.items() if name != BACKLOG_SIZE}
+    yield from directive_contradictions(NAME, settings.directives, refused)
+    if is_own(topology):
+        yield from _backlog_contradictions(settings)
     yield from _announcement_contradictions(settings)
     if is_adopted(topology) and settings.appendfsync and "appendfsync" in settings.directives:
         yield Contradiction("redis.directives.appendfsync", "is set by redis.appendfsync")

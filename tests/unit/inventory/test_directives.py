@@ -101,8 +101,10 @@ def test_replicas_must_announce_themselves(
         ({"timeout": "1\nport 1"}, "or one line of up to 500 characters"),
         ({"timeout": 1.5}, "redis.directives.timeout"),
         ({"timeout": [1]}, "redis.directives.timeout"),
+        ({"repl-backlog-size": "0.5gb"}, "such as `512mb`"),
+        ({"repl-backlog-size": "1G"}, "counts towards redis.maxmemory"),
     ],
-    ids=["a name", "a second line", "a fraction", "a list"],
+    ids=["a name", "a second line", "a fraction", "a list", "no size", "too large"],
 )
 def test_invalid_directive_is_refused(
     directives: dict[str, object], why: str, tmp_path: Path

@@ -10,6 +10,7 @@ from redis_ha.provision import capacity
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import Redis
 from tests.unit.procedures.fake import redis_server, scripts
+from tests.unit.procedures.fake.config import LIMITS
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import change_redis, running, stop
 
@@ -92,6 +93,41 @@ def test_smaller_backlog_makes_room(fake, report):
     change_redis(fake, maxmemory="64mb")
     fake.provision()
     assert limits(fake) == {64}
+
+
+def test_backlog_beyond_the_free_memory_needs_its_flag(fake, report):
+    report(used_memory=200 * MIB, mem_replication_backlog=32 * MIB)
+    change_redis(fake, directives={"repl-backlog-size": "80mb"})
+    fake.provision()
+    change_redis(fake, directives={"repl-backlog-size": "100mb"})
+    with pytest.raises(NotApplicable, match=r"needs 268.0 MiB.*`--evict`"):
+        fake.provision()
+    assert fake.redis("redis1").settings["repl-backlog-size"] == str(80 * MIB)
+    fake.provision(may_evict=True)
+    assert fake.redis("redis1").settings["repl-backlog-size"] == str(100 * MIB)
+    assert not [event for event in fake.events if " stop " in event]
+
+
+def hard_limits(fake):
+    return {int(fake.redis(name).settings[LIMITS].split()[5]) // MIB for name in running(fake)}
+
+
+def test_output_limit_follows_maxmemory_without_a_restart(fake):
+    for maxmemory, limit in (("10gb", 2560), ("2gb", 512), ("1gb", 256)):
+        change_redis(fake, maxmemory=maxmemory)
+        fake.provision()
+        assert hard_limits(fake) == {limit}
+    assert not [event for event in fake.events if " stop " in event]
+    fake.forget_events()
+    fake.provision()
+    assert fake.events == []
+
+
+def test_output_limit_of_an_operator_stays(fake):
+    fake.redis("redis2").set(LIMITS, "replica 3gb 3gb 10")
+    change_redis(fake, maxmemory="10gb")
+    fake.provision()
+    assert hard_limits(fake) == {2560, 3072}
 
 
 def test_full_cache_is_no_obstacle_to_a_replica_with_another_limit(fake, report):

@@ -11,6 +11,8 @@ DEFAULTS = {
     "appendfsync": "everysec",
     "appendonly": "no",
     "bind": "* -::*",
+    "client-output-buffer-limit": "normal 0 0 0 slave 268435456 67108864 60 "
+    "pubsub 33554432 8388608 60",
     "daemonize": "no",
     "databases": "16",
     "dbfilename": "dump.rdb",
@@ -50,6 +52,7 @@ DEFAULTS = {
 """All settings that the fake knows. It refuses others, as a server refuses a misspelt one."""
 IMMUTABLE = {"aclfile", "appenddirname", "appendfilename", "daemonize", "databases"}
 IMMUTABLE |= {"io-threads", "logfile", "replicaof"}
+LIMITS = "client-output-buffer-limit"
 LISTS = {"bind", "replicaof", "save"}
 MAY_BE_EMPTY = {"logfile", "save"}
 """A rewrite removes the lines of other empty settings."""
@@ -68,6 +71,17 @@ def directives(text):
 def value_of(text):
     size = re.fullmatch(r"(\d+)([kmg]b)", text)
     return str(int(size[1]) * UNITS[size[2]]) if size else text
+
+
+def limits_of(text):
+    return re.findall(r"(\S+) (\S+ \S+ \S+)", text.replace("replica", "slave"))
+
+
+def merged_limits(current, text):
+    """Return `client-output-buffer-limit` with new values for some classes of clients."""
+    limits = limits_of(f"{current} {text}")
+    words = (word for kind, limit in dict(limits).items() for word in (kind, *limit.split()))
+    return " ".join(map(value_of, words))
 
 
 def key_of(words):
@@ -90,6 +104,8 @@ def rewritten(text, settings, more):
     for name, value in settings.items():
         if (name in present or value != DEFAULTS[name]) and (value or name in MAY_BE_EMPTY):
             new[name,] = [f"{name} {value if value and name in LISTS else quoted(value)}"]
+    if (LIMITS,) in new:  # one line for each class of clients
+        new[LIMITS,] = [f"{LIMITS} {kind} {limit}" for kind, limit in limits_of(settings[LIMITS])]
     for line in more:
         new.setdefault(key_of(words_of(line)), []).append(line)
     lines = []

@@ -51,6 +51,8 @@ class Server:
             )
 
     def set(self, name, value):
+        if name == config.LIMITS:
+            value = config.merged_limits(self.settings[name], value)
         self.settings[name] = config.value_of(value)
         if name == "requirepass":
             self.set_user("default", ["resetpass", f">{value}"] if value else ["nopass"])
