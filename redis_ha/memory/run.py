@@ -8,14 +8,20 @@ from functools import partial
 
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.client import connect, redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.doctor.host import MEMORY, available_mb
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.memory import model
 from redis_ha.memory.key_patterns import NamedPattern, as_text, naming_for
 from redis_ha.memory.model import Growth, Memory, ServerMemory
-from redis_ha.memory.scan import PurposeMemory, ScannedKeys, ThrottledConnection, scan_keys
+from redis_ha.memory.scan import (
+    TIMEOUT_S,
+    PurposeMemory,
+    ScannedKeys,
+    ThrottledConnection,
+    scan_keys,
+)
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.capacity import databases_in_use
@@ -33,6 +39,9 @@ def examine_memory(environment: Environment, *, over_s: int = 0, every: bool = F
         CheckFailed: no Redis is available for the measurement.
     """
     snapshot = query.read_snapshot(environment)
+    environment = environment.with_connect(
+        partial(environment.connect or connect, timeout_s=TIMEOUT_S)
+    )
     node = environment.node(chosen_server(snapshot))
     master = environment.node(snapshot.master or node.name)
     before, began_s = _server_memory(environment, master), now_s()
@@ -105,7 +114,9 @@ def _scan(environment: Environment, node: Node, *, every: bool) -> tuple[Scanned
     named = [NamedPattern.read(text) for text in environment.topology.redis.purposes]
     with redis_client(environment, node) as client:
         server, sizes = ThrottledConnection(client), databases_in_use(client.info("keyspace"))
-        keys = scan_keys(server, sizes, partial(naming_for, named=named), every=every)
+        keys = scan_keys(
+            server, sizes, partial(naming_for, named=named), every=every, node=node.name
+        )
     return keys, server.busy_s
 
 

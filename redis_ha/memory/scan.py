@@ -13,8 +13,8 @@ from typing import Any
 
 import redis
 
-from redis_ha.cluster.reading.client import TIMEOUT_S
 from redis_ha.memory.key_patterns import Naming, Purpose, as_text, without_ids
+from redis_ha.progress import Progress, showing
 from redis_ha.wait import now_s, pause_until
 
 MIN_SAMPLE = 500
@@ -129,6 +129,8 @@ class Sample:
 
 MAX_LOAD = 0.08
 """The share of the server's time that all commands may use."""
+TIMEOUT_S = 30
+"""The longest wait for a reply. A large server stalls for seconds, for example while it forks."""
 PINGS = 10
 RECENT = 25
 """Earlier batches of the same command that the duration of a batch is compared with."""
@@ -243,8 +245,8 @@ class ScannedKeys:
 
     @property
     def read(self) -> int:
-        """Return the number of names that were read."""
-        return sum(sample.keys for sample in self.samples.values())
+        """Return the number of names that were read. Another thread may ask during the scan."""
+        return sum(sample.keys for sample in [*self.samples.values()])
 
     @property
     def measured(self) -> int:
@@ -275,6 +277,7 @@ def scan_keys(
     *,
     every: bool = False,
     max_names: int = MAX_NAMES,
+    node: str = "",
 ) -> ScannedKeys:
     """Read the names of keys in all databases, and measure as many as a precise estimate needs.
 
@@ -282,14 +285,17 @@ def scan_keys(
         sizes: the number of keys in each database.
         naming: returns the function that finds the purpose of a database's keys.
         every: read all names and measure all keys.
+        node: the name of the server in the display of progress.
     """
     keys, total = ScannedKeys(), sum(sizes.values())
     share = 1.0 if every else min(1.0, max_names / max(total, 1))
-    for database, size in sizes.items():
-        server.execute(("SELECT", database))
-        limit = None if every else size * share
-        read = _scan_database(server, database, naming(database), keys, limit)
-        keys.shares[database] = min(1.0, read / size) if share < 1 else 1.0
+    planned = round(total * share)
+    with showing(lambda: [Progress(node, "reading keys", keys.read, planned)]):
+        for database, size in sizes.items():
+            server.execute(("SELECT", database))
+            limit = None if every else size * share
+            read = _scan_database(server, database, naming(database), keys, limit)
+            keys.shares[database] = min(1.0, read / size) if share < 1 else 1.0
     keys.largest = [_with_type(server, key) for key in sorted(keys.largest, reverse=True)]
     return keys
 
