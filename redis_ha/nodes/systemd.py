@@ -5,8 +5,10 @@ from itertools import compress
 from math import ceil
 from typing import Protocol
 
+from redis_ha.errors import CommandFailed
 from redis_ha.nodes import CommandRunner, is_stopped, start_failure, unit_files, uploaded
 from redis_ha.nodes.start_failure import FailedNode
+from redis_ha.proc import LATE
 from redis_ha.roles.process import STOPS_S, Processes
 from redis_ha.wait import now_s, poll
 
@@ -23,7 +25,7 @@ RUNNING = ("active", STARTING, "reloading")
 RETRY_S = 5
 """The longest time for which systemd restarts a unit that exits immediately."""
 LOADS_S = 600
-"""The longest time in which a server loads its data. `systemctl` waits for that."""
+"""`systemctl` waits while a server loads its data. After this time the load must show progress."""
 RESTART_LOOP = 3
 """A starting unit with this many automatic restarts does not count as running."""
 
@@ -111,7 +113,23 @@ class SystemdUnits:
             return script.cause_fault(name, *map(self._name, units))
 
     def _systemctl(self, verb: str, unit: str) -> None:
-        self._node.run("systemctl", verb, self._name(unit), sudo=True, timeout_s=LOADS_S)
+        """Start or restart a unit, and wait for as long as it keeps loading data into memory."""
+        name, before = self._name(unit), 0
+        while True:
+            try:
+                self._node.run("systemctl", verb, name, sudo=True, timeout_s=LOADS_S)
+            except CommandFailed as error:
+                if error.status != LATE or (now := self._memory(unit)) <= before:
+                    raise
+                verb, before = "start", now  # it joins the job that is running
+            else:
+                return
+
+    def _memory(self, unit: str) -> int:
+        """Return the pages of memory that a unit's process uses, 0 if it has none."""
+        if not (pid := self.pid(unit)):
+            return 0
+        return int(self._node.run("cat", f"/proc/{pid}/statm", sudo=True).stdout.split()[1])
 
     def _was_killed(self, unit: str, within_s: float) -> bool:
         """Return True if the journal shows that systemd sent SIGKILL after a stop timed out."""

@@ -162,6 +162,26 @@ def test_a_start_may_take_as_long_as_loading_the_data(verb: str) -> None:
     getattr(SystemdUnits(Loads(), PROCESSES), verb)("redis")
 
 
+@pytest.mark.parametrize(("pages", "ends"), [((10, 20, 30), True), ((10, 10, 30), False)])
+def test_long_start_is_awaited_while_the_memory_grows(pages, ends):
+    remaining, verbs = [*pages], []
+
+    class Loads(RecordingNode):
+        def run(self, *argv, **options):
+            if argv[1] in ("start", "restart") and remaining:
+                verbs.append(argv[1])
+                raise CommandFailed("redis1", argv, LATE, "no output")
+            if "--property=MainPID" in argv:
+                return Result(argv, 0, "7")
+            if argv == ("cat", "/proc/7/statm"):
+                return Result(argv, 0, f"99 {remaining.pop(0)}")
+            return super().run(*argv, **options)
+
+    with nullcontext() if ends else pytest.raises((CommandFailed, NotStarted)):
+        SystemdUnits(Loads(), PROCESSES).restart("redis")
+    assert verbs.count("restart") == 1
+
+
 @pytest.mark.parametrize("active", [True, False])
 def test_resume_ignores_a_stopped_unit(active: bool) -> None:
     class Refuses(RecordingNode):
