@@ -191,7 +191,7 @@ KINDS: Mapping[str, UnfinishedKind] = {
     ),
     "upload": UnfinishedKind(
         "has the upload directory {detail}",
-        lambda place: facts.is_true(place.node, "test", "-e", place.detail),
+        lambda place: facts.is_true(place.node, "test", "-e", place.detail, sudo=True),
         lambda place: place.node.run("rm", "-rf", place.detail, sudo=True),
     ),
     "provision": UnfinishedKind(

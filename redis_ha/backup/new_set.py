@@ -4,7 +4,7 @@ import hashlib
 import shlex
 
 from redis_ha import state
-from redis_ha.backup import restore, source
+from redis_ha.backup import restore, source, transfer
 from redis_ha.backup.plan import SESSIONS
 from redis_ha.backup.source import Source
 from redis_ha.cluster.reading import query
@@ -89,12 +89,14 @@ def place(run: ScriptRun, file: Source) -> str | None:
     run.prepare()
     for note in source.notes(file):
         run.log(note)
+    if warning := source.other_set(environment, file):
+        run.log(f"warning: {warning}")
     with restore.upload_folder(master) as folder:
         with master.upload({"redis.conf": _settings(environment)}) as upload:
             config = f"{upload}/redis.conf"
             source.upload(environment, master, file, folder, run.log, config=config, saves=True)
         for_each(
-            environment.redis_nodes, lambda node: restore.require_room(node, source.size(file))
+            environment.redis_nodes, lambda node: transfer.require_room(node, source.size(file))
         )
         state.write_private(environment.folder / PLACED, _digest(file))
         first_master.select(run, master)

@@ -1,28 +1,25 @@
 """Backups: a copy of all data, taken from a replica without interrupting clients."""
 
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import IO, Any
-
-import redis
+from typing import Any
 
 from redis_ha import encryption, proc
-from redis_ha.backup import result, retention, trial
+from redis_ha.backup import result, retention, transfer, trial
 from redis_ha.backup.result import BackupResult
+from redis_ha.backup.temporary_server import spare_memory
 from redis_ha.backup.trial import Counts, Trial
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import RedisState
 from redis_ha.errors import (
     CheckFailed,
     CommandFailed,
     ProviderError,
     RedisHaError,
-    Unreachable,
     Unwritable,
 )
 from redis_ha.inventory.model import Backup
@@ -38,10 +35,8 @@ MAGIC = (b"REDIS", b"VALKEY")
 """The first bytes of a snapshot."""
 END, CHECKSUM_BYTES = 0xFF, 8
 """The last byte of the data in a snapshot, and the length of the checksum after it."""
-SILENCE_S = 30
-"""The longest pause of a transfer. While the replica writes the snapshot, it sends an empty line
-each second."""
-CHUNK = 1 << 20
+BUILT_IN_MODULES = {"vectorset", "lua"}
+"""INFO lists these parts of Redis 8 and Valkey 9 as modules."""
 ANY_DATABASES = 1024
 """Enough databases for a server that does not show its settings."""
 
@@ -163,9 +158,7 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
             encryption.require_program()
         source = _source(environment)
         draft.touch(mode=0o600)
-        with draft.open("wb") as content:
-            _receive(environment, source.name, content)
-        loaded = _judge(environment, source, draft)
+        loaded = _fetch(environment, source, draft)
         if recipient:
             encryption.encrypt(draft, encrypted, recipient)
             path = path.with_name(f"{path.name}{encryption.SUFFIX}")
@@ -183,36 +176,81 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
     return BackupFile(path, size, None), databases_in_use(source.info)
 
 
-def _judge(environment: Environment, source: RedisState, path: Path) -> Trial:
-    """Load a new backup here, or else on its node. Only a server that can read it may refuse it.
+def _fetch(environment: Environment, source: RedisState, path: Path) -> Trial:
+    """Write a snapshot to a file, and test-load it here or on its node. It is downloaded once.
 
     Raises:
         CheckFailed: it is damaged.
     """
+    node = environment.nodes[source.name]
+    if isinstance(node, transfer.RemoteNode) and not _suits_this_machine(source):
+        loaded = _fetch_checked(environment, source, node, path)
+    else:
+        transfer.receive(environment, node, path)
+        loaded = _judge(environment, source, path)
     if not is_snapshot(path):
         raise CheckFailed("sent an incomplete snapshot", server=source.name)
-    databases = int(source.settings.get("databases", ANY_DATABASES))
-    loaded = trial.load_here(path, databases)
-    if loaded.error and not _reads_here(source, loaded.error):
-        reason = f"the server on this machine cannot read it ({loaded.error})"
-        loaded = Trial(obstacle=f"{reason}; install {source.server_version} here")
-    if loaded.obstacle and environment.choice.name != EXISTING:
-        node = environment.nodes[source.name]
-        try:
-            with node.upload({}) as folder:
-                loaded = trial.load_on(node, trial.copy([path], node, folder), databases)
-        except RedisHaError as error:
-            loaded = Trial(obstacle=str(error))
     if loaded.error:
         raise CheckFailed(f"sent a damaged snapshot: {loaded.error}", server=source.name)
     return loaded
 
 
-def _reads_here(source: RedisState, error: str) -> bool:
-    """Return True if this machine's server can read everything that the replica can write."""
+def _fetch_checked(
+    environment: Environment, source: RedisState, remote: transfer.RemoteNode, path: Path
+) -> Trial:
+    """Have the node test-load a snapshot before the download. If it cannot, try that here."""
+    node = environment.nodes[source.name]
+    with ExitStack() as stack:
+        try:
+            copy = f"{stack.enter_context(transfer.scratch_folder(node))}/backup.snapshot"
+            size = transfer.receive_on(environment, node, copy)
+            loaded = trial.load_on(node, [copy], _databases(source))
+        except RedisHaError as error:
+            loaded = Trial(obstacle=str(error))
+            transfer.receive(environment, node, path)
+        else:
+            transfer.save(node, stack.enter_context(remote.download(copy)), size, path)
+    if loaded.obstacle and not (here := _load_here(source, path)).obstacle:
+        return here
+    return loaded
+
+
+def _judge(environment: Environment, source: RedisState, path: Path) -> Trial:
+    """Load a new backup here. If that fails unexpectedly, send it back to its node."""
+    loaded = _load_here(source, path)
+    if not loaded.obstacle or environment.choice.name == EXISTING:
+        return loaded
+    node = environment.nodes[source.name]
+    try:
+        with transfer.scratch_folder(node) as folder:
+            return trial.load_on(node, transfer.upload([path], node, folder), _databases(source))
+    except RedisHaError as error:
+        return Trial(obstacle=str(error))
+
+
+def _load_here(source: RedisState, path: Path) -> Trial:
+    """Load a backup on this machine. Only a server that can read it may call it damaged."""
+    loaded = trial.load_here(path, _databases(source))
+    if loaded.error and (not _reads_format(source) or "module" in loaded.error.lower()):
+        reason = f"the server on this machine cannot read it ({loaded.error})"
+        return Trial(obstacle=f"{reason}; install {source.server_version} here")
+    return loaded
+
+
+def _databases(source: RedisState) -> int:
+    return int(source.settings.get("databases", ANY_DATABASES))
+
+
+def _suits_this_machine(source: RedisState) -> bool:
+    """Return True if this machine has the server and the memory to load a replica's data."""
+    has_room = int(source.info.get("used_memory", 0)) <= spare_memory()
+    modules = {module["name"] for module in source.info.get("modules", ())}
+    return has_room and modules <= BUILT_IN_MODULES and _reads_format(source)
+
+
+def _reads_format(source: RedisState) -> bool:
     with suppress(ProviderError):
-        version = source.server_version
-        return bool(version and find_server()[1].loads(version)) and "module" not in error.lower()
+        return bool(source.server_version and find_server()[1].loads(source.server_version))
     return False
 
 
@@ -228,47 +266,6 @@ def _source(environment: Environment) -> RedisState:
             "shows the reason"
         )
     return min(replicas, key=lambda server: server.lag_bytes or 0)
-
-
-def _receive(environment: Environment, source: str, file: IO[bytes]) -> None:
-    """Write the snapshot that a Redis sends to a new replica.
-
-    Raises:
-        Unreachable: the connection was lost.
-        RedisHaError: the server refuses.
-    """
-    with redis_client(environment, environment.nodes[source]) as client:
-        connection: Any = client.connection_pool.get_connection()
-        # It sends no changes after the snapshot. Servers before Redis 7 don't know this.
-        with suppress(redis.ResponseError):
-            connection.send_command("REPLCONF", "rdb-only", "1")
-            connection.read_response()
-        connection.send_command("SYNC")
-        connection._sock.settimeout(SILENCE_S)
-        with connection._sock.makefile("rb") as stream:
-            try:
-                _copy(stream, _announced_size(stream, source), file)
-            except (TimeoutError, ConnectionError, EOFError):
-                raise Unreachable(f"{source}: the transfer of the backup was interrupted") from None
-
-
-def _announced_size(stream: IO[bytes], source: str) -> int:
-    line = b"\n"
-    while line == b"\n":
-        line = stream.readline()
-    if not line.startswith(b"$"):
-        reply = line.decode(errors="replace").strip("-\r\n") or "it closed the connection"
-        raise RedisHaError(f"{source} did not send a backup: {reply}")
-    return int(line[1:])
-
-
-def _copy(stream: IO[bytes], size: int, file: IO[bytes]) -> None:
-    while size:
-        chunk = stream.read(min(size, CHUNK))
-        if not chunk:
-            raise EOFError
-        file.write(chunk)
-        size -= len(chunk)
 
 
 def is_snapshot(path: Path) -> bool:

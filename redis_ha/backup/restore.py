@@ -5,9 +5,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 
-from redis_ha.backup import source, trial
+from redis_ha.backup import source, transfer, trial
 from redis_ha.backup.append_only import AppendOnlyFiles
-from redis_ha.backup.plan import Done, Plan, count_keys
+from redis_ha.backup.plan import SESSIONS, Done, Plan, count_keys
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, wait
 from redis_ha.cluster.changing.gate import Intent
@@ -17,7 +17,7 @@ from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.guard import history
+from redis_ha.guard import mark
 from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -67,12 +67,28 @@ def planned(
     for note in source.notes(file):
         log(note)
     for_each(environment.redis_nodes, _require_installed)
-    with master.upload({}) if is_check else upload_folder(master) as folder:
-        keys = source.upload(environment, master, file, folder, log, saves=not is_check)
-        for_each(environment.redis_nodes, lambda node: require_room(node, source.size(file)))
+    with transfer.scratch_folder(master) if is_check else upload_folder(master) as folder:
+        loaded = source.upload(environment, master, file, folder, log, saves=not is_check)
+        for_each(
+            environment.redis_nodes, lambda node: transfer.require_room(node, source.size(file))
+        )
         steps = replacing_steps(master.name, "the data of the backup")
-        question = f"this replaces all data of {name}"
-        yield Plan(question, steps, apply, count_keys(environment, master), keys)
+        question, warnings = f"this replaces all data of {name}", [SESSIONS]
+        if other := source.other_set(environment, file) or _other_mark(environment, master, loaded):
+            question, warnings = f"{other}; {question}", [*warnings, other]
+        yield Plan(question, steps, apply, count_keys(environment, master), loaded.keys, warnings)
+
+
+def _other_mark(environment: Environment, master: Node, loaded: trial.Trial) -> str:
+    """Return a warning if the data have another set's mark, whatever the name of their file."""
+    if not (theirs := mark.Mark.parse(loaded.mark)):
+        return ""
+    with suppress(RedisHaError), redis_client(environment, master) as client:
+        ours = mark.Mark.parse(send(client, *mark.READ))
+        if ours and ours.set_id != theirs.set_id:
+            name = environment.topology.name
+            return f"the backup is of another set, or of an earlier installation of {name}"
+    return ""
 
 
 def require_loadable(environment: Environment, file: Source) -> None:
@@ -198,7 +214,9 @@ def _start_with(
     saved[master.name] = _save_data(run, master)
     load()
     first_master.select(run, master)
-    if all(for_each(environment.redis_nodes, first).values()):
+    with wait.showing_loads(environment, [master]):
+        have_started = for_each(environment.redis_nodes, first)
+    if all(have_started.values()):
         _start_all(environment)
     delete_upload(master)
     request = ProvisionRequest(data_from=master.name)
@@ -294,7 +312,8 @@ def all_follow(snapshot: Snapshot, master: Node) -> bool:
 
 
 def _start_all(environment: Environment) -> None:
-    for_each(environment.server_nodes, lambda node: _start(node, node.servers.names))
+    with wait.showing_loads(environment, environment.redis_nodes):
+        for_each(environment.server_nodes, lambda node: _start(node, node.servers.names))
 
 
 def _start(node: Node, names: Iterable[str]) -> bool:
@@ -305,23 +324,6 @@ def _start(node: Node, names: Iterable[str]) -> bool:
     except RedisHaError:
         return False
     return True
-
-
-def require_room(node: Node, size: int) -> None:
-    """Check that a node has room for the new data, and that `save_data` keeps the old."""
-    folder = node.path(DATA)
-    others = FOLDER, history.FOLDER, history.UNDO_FOLDER, "*.replaced-*", "vendor-*"
-    unused = (f"--exclude={name}" for name in others)
-    free = node.run("df", "-B1M", "--output=avail", folder, sudo=True).stdout.split()[-1]
-    used = facts.listing(node, "du", "-sDm", *unused, folder)[0].split()
-    needed_mib = max(int(used[0]), size >> 20) + 1
-    if int(free) <= needed_mib:
-        raise CheckFailed(
-            f"{folder} has {free} MiB free, and needs more than {needed_mib} to keep "
-            "the current data",
-            node=node.name,
-            fix="nothing was changed: free disk space, and repeat the command",
-        )
 
 
 @contextmanager

@@ -1,5 +1,6 @@
 """The names of backups in their folder, and which of them are kept."""
 
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
@@ -15,6 +16,8 @@ from redis_ha.providers import Log
 
 STAMP = "%Y%m%d-%H%M%S"
 SUFFIX = ".rdb"
+NAME = re.compile(r"(?P<set>.+)-\d{8}-\d{6}\.rdb")
+"""The start of a backup's name, also after it was encrypted or compressed."""
 ABANDONED_S = 86_400
 """An older temporary file belongs to a killed command."""
 KEY_LOSS_RATIO = 0.5

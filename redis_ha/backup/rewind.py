@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from redis_ha.backup import history, restore, source, trial
+from redis_ha.backup import history, restore, source, transfer, trial
 from redis_ha.backup.history import Chain, shown
 from redis_ha.backup.history_files import BASE, COMMANDS, MANIFEST
 from redis_ha.backup.plan import Done, Plan, count_keys
@@ -75,7 +75,8 @@ def _build(
     """Write the data to a folder, and return the keys that a temporary server loads from it."""
     size = int(history.run_on(environment, node, until=until))
     for server in environment.redis_nodes:
-        restore.require_room(server, size)
+        transfer.require_room(server, size)
     files = [f"{until[-1]}/{name}" for name in (BASE, COMMANDS)]
     loaded = trial.load_on(node, files, environment.topology.redis.databases, MANIFEST, saves=True)
-    return source.judge(environment, node, loaded, log)
+    source.judge(environment, node, loaded, log)
+    return loaded.keys

@@ -1,5 +1,6 @@
 """The data to restore: their file, and whether the Redis of a node can load them."""
 
+import os
 import re
 import shutil
 import tarfile
@@ -10,11 +11,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from redis_ha import archive, encryption, input_files
-from redis_ha.backup import append_only, rdb, trial
+from redis_ha.backup import append_only, rdb, retention, transfer, trial
 from redis_ha.backup.aof import mapped
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.history import shown
 from redis_ha.backup.rdb import BackupFile
+from redis_ha.backup.result import file_name
+from redis_ha.backup.sync import CHUNK
 from redis_ha.errors import Diagnosis, RedisHaError, Unwritable
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -48,6 +51,8 @@ PACKED = {
     b"\x1f\x9d": ("compressed with compress", "gzip -d"),
 }
 """The formats that the operator has to unpack, by their first bytes, each with its command."""
+TEMPORARY_PLACES = ("/tmp", "/var/tmp")  # noqa: S108 - the names are random
+"""The first is often small, or takes memory."""
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
@@ -71,7 +76,7 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
     """
     if path.exists() and not path.is_file() and not path.is_dir():
         raise RedisHaError(f"{path} is neither a file nor a directory")
-    with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
+    with tempfile.TemporaryDirectory(prefix="redis-ha-", dir=_roomiest_place()) as folder:
         plain, suffix = path, ".aof" if ".aof" in path.suffixes[-3:-1] else ""
         if plain.is_file() and encryption.is_encrypted(plain):
             encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
@@ -80,6 +85,14 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
             _refuse_archive(plain, path)
         found = append_only.read(plain) or _snapshot(plain, path)
         yield found if plain == path else replace(found, origin=path)
+
+
+def _roomiest_place() -> Path | None:
+    """Return the folder for large temporary files, None if the operator has chosen one."""
+    if os.environ.get("TMPDIR"):
+        return None
+    writable = (Path(place) for place in TEMPORARY_PLACES if os.access(place, os.W_OK))
+    return max(writable, key=lambda place: shutil.disk_usage(place).free >> 30, default=None)
 
 
 def _start(path: Path) -> bytes:
@@ -93,9 +106,9 @@ def _unpacked(path: Path, target: Path, given: Path) -> Path:
         return path
     try:
         with opener(path) as packed, target.open("wb") as file:
-            file.write(start := packed.read(rdb.CHUNK))
+            file.write(start := packed.read(CHUNK))
             if start.startswith((*rdb.MAGIC, *append_only.STARTS)):
-                shutil.copyfileobj(packed, file, rdb.CHUNK)
+                shutil.copyfileobj(packed, file, CHUNK)
     except archive.DAMAGE as error:
         if isinstance(error, OSError) and error.errno:
             raise Unwritable("", str(target), str(error.strerror)) from None
@@ -149,6 +162,17 @@ def name(source: Source) -> Path:
     return source.origin or source.path
 
 
+def other_set(environment: Environment, source: Source) -> str:
+    """Return a warning if the name of a backup shows that it is of another set."""
+    topology = environment.topology
+    # The backups of `--sentinels` are named after the master.
+    own = map(file_name, (topology.name, topology.sentinel.master_name))
+    match = retention.NAME.match(name(source).name)
+    if not match or match["set"] in own:
+        return ""
+    return f"the backup is of the set {printable(match['set'])}, not of {topology.name}"
+
+
 def notes(source: Source) -> Iterator[str]:
     """Yield which files were chosen, and a warning if there are newer ones next to them."""
     written_s = max(path.stat().st_mtime for path in files_of(source))
@@ -170,34 +194,29 @@ def upload(
     *,
     config: str = "",
     saves: bool = False,
-) -> trial.Counts | None:
+) -> trial.Trial:
     """Copy data to a folder of a node, and load them into a temporary server there.
 
     Args:
         config, saves: as for `trial.load_on`.
 
-    Returns:
-        The keys, None if no server could load them.
-
     Raises:
         RedisHaError: the node's Redis cannot load them, or would lose some of their keys.
     """
-    files = trial.copy(files_of(source), node, folder, sudo=True)
+    files = transfer.upload(files_of(source), node, folder)
     manifest = source.manifest if isinstance(source, AppendOnlyFiles) else ""
     databases = environment.topology.redis.databases
     loaded = trial.load_on(node, files, databases, manifest, config, saves=saves)
     if loaded.obstacle or (loaded.error and manifest and not _setting_for(loaded.error)):
         _run_checker(node, source, folder)  # it reports where the damage is
-    keys = judge(environment, node, loaded, log)
+    judge(environment, node, loaded, log)
     if saves and manifest and not loaded.is_saved:
         log(f"warning: {UNSAVED}")
-    return keys
+    return loaded
 
 
-def judge(
-    environment: Environment, node: Node, loaded: trial.Trial, log: Log
-) -> trial.Counts | None:
-    """Log what a temporary server has loaded; return and raise as `upload` does."""
+def judge(environment: Environment, node: Node, loaded: trial.Trial, log: Log) -> None:
+    """Log what a temporary server has loaded; raise as `upload` does."""
     databases = environment.topology.redis.databases
     if loaded.error:
         setting = _setting_for(loaded.error)
@@ -212,11 +231,10 @@ def judge(
         log(f"warning: some writes fail and are lost, the first with {printable(failure)}")
     if loaded.obstacle:
         log(f"{node.name}: the data are checked, but not loaded: {printable(loaded.obstacle)}")
-        return None
+        return
     keys, memory = sum(loaded.counts.values()), loaded.used_memory / MIB
     expired = f"; {loaded.expired:,} more have expired, and stay gone" if loaded.expired else ""
     log(f"{node.name}: a temporary server has loaded {keys:,} keys in {memory:,.1f} MiB{expired}")
-    return loaded.counts
 
 
 def _setting_for(error: str) -> str:

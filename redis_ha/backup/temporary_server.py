@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import glob
+import json
 import os
 import re
 import shlex
@@ -15,14 +16,17 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 from redis_ha.backup.merge.protocol import Client, Command, Refused
+from redis_ha.guard import mark
 
 DATA_SETTINGS = re.compile(
     r"\s*(databases|maxmemory|loadmodule|rename-command|rdbchecksum|sanitize-dump-payload"
@@ -52,6 +56,10 @@ FAILED_COMMAND = re.compile(r"== CRITICAL == .*?: ('.*)")
 MEMORY_SHARE = 0.75
 """The share of the machine's available memory that the server may take."""
 REPLY_S, INTERVAL_S = 600, 0.02
+SLOWEST_BYTES_PER_S = 1 << 20
+"""A command that visits all keys gets more time than `REPLY_S`, at this rate."""
+PROGRESS = "progress "
+"""Starts a line of output with the phase, the amount done and the total, as JSON."""
 Info = dict[str, str]
 
 
@@ -66,6 +74,7 @@ def parse_options(args: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--account", help="USER:GROUP of the server; it gets the files")
     parser.add_argument("--snapshot", type=Path, help="replace the files by this snapshot of them")
     parser.add_argument("--memory", type=float, default=spare_memory(), help="a limit in bytes")
+    parser.add_argument("--progress", action="store_true", help="print how far the load is")
     return parser.parse_args(args)
 
 
@@ -149,18 +158,34 @@ def connect(timeout_s: float | None = None) -> Client:
     return Client(connection)
 
 
-def read_info(*commands: Command) -> Info:
+def read_info(*commands: Command, size: int = 0) -> Info:
     """Return INFO of the server, empty if it does not answer.
 
     Args:
         commands: are sent first, and may fail.
+        size: the bytes of memory that they work through.
     """
-    with suppress(OSError), closing(connect(REPLY_S)) as client:
+    with suppress(OSError), closing(connect(REPLY_S + size / SLOWEST_BYTES_PER_S)) as client:
         for command in commands:
             with suppress(Refused):
                 client.call(*command)
         return client.info()
     return {}
+
+
+def read_mark() -> str:
+    """Return the guard's mark in the data, empty if they have none."""
+    with suppress(OSError), closing(connect(REPLY_S)) as client:
+        if isinstance(text := client.call(*mark.READ), bytes):
+            return text.decode(errors="replace")
+    return ""
+
+
+@lru_cache(maxsize=1)  # skips repetitions
+def report(phase: str, done: int = 0, total: int = 0) -> None:
+    """Print the progress for the control machine."""
+    sys.stdout.write(f"{PROGRESS}{json.dumps([phase, done, total])}\n")
+    sys.stdout.flush()
 
 
 def count_keys(info: Info) -> dict[str, int]:
@@ -169,13 +194,15 @@ def count_keys(info: Info) -> dict[str, int]:
     return {name[2:]: int(re.findall(r"\d+", info[name])[0]) for name in databases}
 
 
-def watch(server: subprocess.Popen[bytes], memory: float) -> dict[str, Any]:
+def watch(server: subprocess.Popen[bytes], memory: float, *, reports: bool) -> dict[str, Any]:
     """Wait until the server has loaded the data, refuses them, or takes too much memory."""
     info: Info = {}
     while server.poll() is None:
         info = read_info() or info
         if info.get("loading") == "0" or int(info.get("used_memory", 0)) > memory:
             break
+        if reports and (total := int(info.get("loading_total_bytes", 0))):
+            report("test-loading the data", 100 * int(info["loading_loaded_bytes"]) // total, 100)
         time.sleep(INTERVAL_S)
     log = Path(LOG).read_text(errors="replace")
     if WRONG_DATABASE in log:
@@ -194,26 +221,27 @@ def load(options: argparse.Namespace, stack: ExitStack, *settings: str) -> dict[
     """Start the server, and return what it makes of the data. Closing the stack stops it."""
     server = stack.enter_context(start(options, stack, settings))
     stack.callback(server.kill)
-    return watch(server, options.memory)
+    return watch(server, options.memory, reports=options.progress)
 
 
-def without_expired(counts: dict[str, int]) -> dict[str, Any]:
+def without_expired(counts: dict[str, int], size: int) -> dict[str, Any]:
     """Make the server remove its expired keys; return the fields that this changes."""
     visits = (
         command
         for database in counts
         for command in (("SELECT", database), ("EVAL", VISIT_KEYS, 0))
     )
-    if not (info := read_info(*PROMOTION, *visits)):
+    if not (info := read_info(*PROMOTION, *visits, size=size)):
         return {}
     living = {**dict.fromkeys(counts, 0), **count_keys(info)}
     expired = sum(counts.values()) - sum(living.values())
     return {"counts": living, "expired": expired, "used_memory": info["used_memory"]}
 
 
-def save(options: argparse.Namespace) -> bool:
+def save(options: argparse.Namespace, size: int) -> bool:
     """Replace the files with a snapshot of the server's data; return True on success."""
-    read_info(["SAVE"])
+    report("saving the checked data")
+    read_info(["SAVE"], size=size)
     if Path(DUMP).is_symlink() or not Path(DUMP).exists():
         return False
     for path in options.files:
@@ -230,11 +258,13 @@ def die_first() -> None:
 
 def main(args: Sequence[str]) -> dict[str, Any]:
     """Return the result for command-line arguments, and leave no server and no folder."""
-    options = parse_options(args)
+    options = parse_options(["--progress", *args])
     die_first()
     with ExitStack() as stack:
         result = load(options, stack)
         if "counts" in result:
-            result.update(without_expired(result["counts"]))
-            result["is_saved"] = bool(options.snapshot) and save(options)
+            size = int(result["used_memory"])
+            report("counting the keys")
+            result.update(without_expired(result["counts"], size), mark=read_mark())
+            result["is_saved"] = bool(options.snapshot) and save(options, size)
         return result

@@ -2,22 +2,25 @@
 
 import json
 import shlex
-import shutil
 import sys
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryDirectory
+from typing import Any
 
 from pydantic import TypeAdapter
 
-from redis_ha import interrupt, proc
+from redis_ha import interrupt, proc, progress
+from redis_ha.backup.merge.master import Access
+from redis_ha.backup.temporary_server import PROGRESS
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ProviderError, RedisHaError
 from redis_ha.nodes import TRANSFER_S, Node
+from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.python import run_python
+from redis_ha.places import CMD
 from redis_ha.proc import OnLine, Result
 from redis_ha.providers.local import find_tool, locate_server
 from redis_ha.roles.redis import NAME as REDIS
@@ -26,7 +29,7 @@ from redis_ha.text import last_line
 PACKAGE = Path(__file__).parents[1]
 NODE_MODULES = (
     *(f"backup/{name}.py" for name in ("clock", "deletions", "held_files", "legacy_runs")),
-    *("backup/history_files.py", "backup/history_reader.py"),
+    *("backup/history_files.py", "backup/history_reader.py", "backup/sync.py"),
     *("backup/aof.py", "backup/transactions.py", "backup/temporary_server.py", "backup/merge/*.py"),
     *(f"guard/{name}.py" for name in ("disk", "history", "mark", "view")),
 )
@@ -50,6 +53,7 @@ class Trial:
         used_memory: the bytes that it has taken so far.
         maxmemory: the limit in the configuration of the node, 0 for none.
         is_saved: the `SNAPSHOT` has replaced the files.
+        mark: the guard's mark in the data, empty if they have none.
     """
 
     error: str = ""
@@ -60,6 +64,12 @@ class Trial:
     maxmemory: int = 0
     failures: tuple[str, ...] = ()
     is_saved: bool = False
+    mark: str = ""
+
+    @property
+    def keys(self) -> Counts | None:
+        """Return the counts, None if the server could not finish."""
+        return None if self.obstacle else self.counts
 
 
 def load_here(snapshot: Path, databases: int) -> Trial:
@@ -73,7 +83,8 @@ def load_here(snapshot: Path, databases: int) -> Trial:
             Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
             Path(folder, name).write_bytes(content)
         command = (sys.executable, "-I", "-B", folder, "temporary_server")
-        return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S))
+        with _showing_progress("this machine") as on_line:
+            return _read(proc.run(*command, check=False, timeout_s=TRANSFER_S, on_line=on_line))
 
 
 def load_on(
@@ -96,7 +107,37 @@ def load_on(
     options = [*server_options(node, databases, config), f"--manifest={manifest}"]
     if saves:
         options.append(f"--snapshot={PurePosixPath(files[0]).with_name(SNAPSHOT)}")
-    return _read(run_module(node, "temporary_server", {"args": [*options, *files]}))
+    with _showing_progress(node.name) as on_line:
+        return _read(run_module(node, "temporary_server", {"args": [*options, *files]}, on_line))
+
+
+@contextmanager
+def _showing_progress(place: str) -> Iterator[OnLine]:
+    """Yield a function that takes the lines of `temporary_server`, and shows its progress."""
+    latest: list[progress.Progress] = []
+
+    def read(line: str) -> None:
+        if line.startswith(PROGRESS):
+            latest[:] = [progress.Progress(place, *json.loads(line.removeprefix(PROGRESS)))]
+
+    with progress.showing(latest.copy):
+        yield read
+
+
+def access_to(environment: Environment, node: Node) -> Access:
+    """Return how a module on a node logs in to the Redis of this node."""
+    options: Mapping[str, Any] = environment.client_options("redis")
+    if options.get("may_be_plain"):
+        raise RedisHaError("a change of TLS is not finished", fix=f"`{CMD} up` finishes it")
+    logins = [(options.get("user"), options["password"])]
+    logins += [(other.user, other.password) for other in options.get("others", ())]
+    return Access(
+        node.address,
+        environment.redis_port(node),
+        [(user or "default", password) for user, password in logins],
+        environment.tls.trusted if options.get("tls") else "",
+        environment.topology.redis.min_replicas_to_write,
+    )
 
 
 def server_options(node: Node, databases: int, config: str = "") -> tuple[str, ...]:
@@ -158,17 +199,5 @@ def _read(result: Result) -> Trial:
 def check_on(node: Node, tool: str, path: str) -> Result:
     """Run a checker on a file of a node. It needs no memory, and passes files that do not load."""
     command = (node.processes.program(tool),) if node.is_machine else shlex.split(find_tool(tool))
-    return node.run(*command, path, sudo=True, check=False, timeout_s=TRANSFER_S)
-
-
-def copy(paths: Sequence[Path], node: Node, folder: str, *, sudo: bool = False) -> list[str]:
-    """Copy files of any size to a folder of a node; return their paths there.
-
-    Raises:
-        CommandFailed: the node cannot write them.
-    """
-    for path in paths:
-        with path.open("rb") as file:
-            command = ("dd", f"of={folder}/{path.name}", "bs=1M", "status=none")
-            node.feed(partial(shutil.copyfileobj, file), *command, sudo=sudo).checked(node.name)
-    return [f"{folder}/{path.name}" for path in paths]
+    with progress.step(node.name, f"running {tool}"):
+        return node.run(*command, path, sudo=True, check=False, timeout_s=TRANSFER_S)

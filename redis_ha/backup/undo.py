@@ -4,13 +4,11 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any
 
 from pydantic import TypeAdapter
 
 from redis_ha.backup import history, hold, restore, trial
 from redis_ha.backup.history import Chain, Deletion, shown
-from redis_ha.backup.merge.master import Access
 from redis_ha.backup.merge.rules import Outcome
 from redis_ha.backup.plan import Done, Group, Plan, count_keys
 from redis_ha.backup.source import UNCHANGED
@@ -152,7 +150,7 @@ class Undo:
                 "server": trial.server_options(
                     self.node, self.environment.topology.redis.databases
                 ),
-                "master": _access(self.environment, self.master)._asdict(),
+                "master": trial.access_to(self.environment, self.master)._asdict(),
                 "conflicts": conflicts,
                 "is_on_replica": self.node is not self.master,
             }
@@ -263,21 +261,6 @@ def _chain(chains: Sequence[Chain], deletions: Sequence[Deletion], master: Node)
             fix=f"`{CMD} restore --until {until}` drops the later writes",
         )
     return max(fitting, key=lambda chain: (not chain.damage, chain.node == master.name))
-
-
-def _access(environment: Environment, master: Node) -> Access:
-    options: Mapping[str, Any] = environment.client_options("redis")
-    if options.get("may_be_plain"):
-        raise RedisHaError("a change of TLS is not finished", fix=f"`{CMD} up` finishes it")
-    logins = [(options.get("user"), options["password"])]
-    logins += [(other.user, other.password) for other in options.get("others", ())]
-    return Access(
-        master.address,
-        environment.redis_port(master),
-        [(user or "default", password) for user, password in logins],
-        environment.tls.trusted if options.get("tls") else "",
-        environment.topology.redis.min_replicas_to_write,
-    )
 
 
 def _warnings(environment: Environment, report: Report) -> Iterator[str]:

@@ -260,6 +260,17 @@ class SshNode(Node):
             on_error.pop_all()
         return stream
 
+    @contextmanager
+    def download(self, path: str) -> Iterator[IO[bytes]]:
+        """Open a file of any size as root. The stream ends early if the node cannot read it."""
+        with self._session.free_channel(), self.start("cat", path, sudo=True) as stream:
+            content = cast("IO[bytes]", stream.makefile("rb"))
+            with connection_errors(self.name, self._ssh):
+                for line in content:  # a login shell may print lines first
+                    if STARTED.search(line.decode(BYTES)):
+                        break
+            yield content
+
     def keep_open(self, stream: Stream | None) -> None:
         """Keep this command's connection across `close`, which the firewall's login test calls."""
         self._session.kept = stream.get_transport() if stream else None

@@ -5,6 +5,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
 
+from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gaps, gate
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import config_file
@@ -12,7 +13,7 @@ from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError, ServerRefused, Unreachable
-from redis_ha.nodes import Node, facts, uploaded
+from redis_ha.nodes import TRANSFER_S, Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.files import DATA, NodeFile
@@ -31,6 +32,7 @@ KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
 DAMAGE_STEP = "append-only files"
+SCANNING = "checking its append-only files"
 NOTICE_STEP = "notice for the repair"
 
 
@@ -49,11 +51,16 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
             _leave_gap_notice(run, node)
         elif _repair_files(run, node):
             return
-        elif gaps.exist(node, servers[node.name].settings, run.log):
+        elif _has_gaps(run, node, servers[node.name].settings):
             run.step(node, DAMAGE_STEP, partial(gaps.close, run.environment, node, run.log))
 
     if run.has_servers:
         for_each([node for node in run.nodes if node.name in servers], close)
+
+
+def _has_gaps(run: ScriptRun, node: Node, settings: Mapping[str, str]) -> bool:
+    with progress.step(node.name, SCANNING):
+        return gaps.exist(node, settings, run.log)
 
 
 def _repair_files(run: ScriptRun, node: Node) -> bool:
@@ -70,7 +77,9 @@ def _leave_gap_notice(run: ScriptRun, node: Node) -> None:
     if not run.environment.topology.redis.is_append_only:
         return
     manifest = manifest_path(run.environment, node)
-    if found := gaps.find(node, manifest, run.log):
+    with progress.step(node.name, SCANNING):
+        found = gaps.find(node, manifest, run.log)
+    if found:
         run.log(f"{node.name}: {'; '.join(found)}")
         run.step(node, NOTICE_STEP, partial(gaps.leave_notice, node, manifest))
 
@@ -188,7 +197,7 @@ def save_data(
     flags = (*names, *(("--without-room", "fail") if is_required else ()), *node.provision_flags())
     with uploaded(node, KEEP_SCRIPT) as script:
         copy = ("--copy", "yes") if as_copy else ()
-        result = script.run(*flags, *copy, timeout_s=provision_scripts.SCRIPT_TIMEOUT_S)
+        result = script.run(*flags, *copy, timeout_s=TRANSFER_S)
     run.log(f"{node.name}: {result.stdout.strip()}")
     run.has_changed = True
 
@@ -222,12 +231,12 @@ def _run_load_script(
     settings = {**FILE_SETTINGS, **run.environment.topology.redis.directives}
     names = ("--folder", str(settings[FOLDER]), "--file", str(settings[FILE]))
     texts = {"manifest": manifest.encode()} if manifest else {}
-    with uploaded(node, name, texts) as script:
+    with uploaded(node, name, texts) as script, progress.step(node.name, "installing the data"):
         script.run(
             *options,
             *(("--manifest", f"{script.folder}/manifest") if manifest else ()),
             *names,
             *node.provision_flags(),
-            timeout_s=provision_scripts.SCRIPT_TIMEOUT_S,
+            timeout_s=TRANSFER_S,
         )
     run.has_changed = True

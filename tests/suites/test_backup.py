@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from redis_ha import report
-from redis_ha.backup import rdb, restore, trial
+from redis_ha.backup import rdb, restore, transfer, trial
+from redis_ha.backup.merge.protocol import encode
 from redis_ha.backup.source import opened
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import query
@@ -15,6 +16,7 @@ from redis_ha.drill import run
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.guard import mark
 from redis_ha.inventory.model import Backup
 from redis_ha.nodes.environment import Environment
 from tests.suites.support.output import print_round
@@ -161,3 +163,37 @@ def test_no_backup_comes_from_the_master(environment: Environment, tmp_path: Pat
             rdb.take(environment, tmp_path)
     wait.wait_healthy(environment)
     assert [path.suffix for path in tmp_path.iterdir()] == [".json"]
+
+
+def test_small_machine_gets_a_checked_backup_in_one_transfer(
+    environment: Environment, keys: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    wait.wait_healthy(environment)
+    with monkeypatch.context() as patch:
+        patch.setattr(rdb, "spare_memory", lambda: 0)
+        patch.setattr(trial, "load_here", lambda *_: trial.Trial(obstacle="too little memory"))
+        if environment.redis_nodes[0].is_machine:
+            patch.delattr(transfer, "upload")
+        file = rdb.take(environment, tmp_path)
+    assert (file.keys or 0) >= len(keys)
+    with restore.planned(environment, file, lambda _: None, is_check=True) as plan:
+        assert sum((plan.keys_afterwards or {}).values()) >= len(keys)
+    for node in environment.redis_nodes:
+        assert transfer.SCRATCH not in node.run("ls", node.path(node.layout.data), sudo=True).stdout
+
+
+def test_mark_shows_that_a_renamed_backup_is_of_another_set(
+    environment: Environment, tmp_path: Path
+) -> None:
+    def question(path: Path) -> str:
+        with (
+            opened(path, Key()) as data,
+            restore.planned(environment, data, lambda _: None, is_check=True) as plan,
+        ):
+            return plan.question
+
+    wait.wait_healthy(environment)
+    assert "another set" not in question(rdb.take(environment, tmp_path).path)
+    code = mark.CODE % str(mark.Mark("0123abcd", 1, 1, 1, "0123abcd"))
+    (other := tmp_path / "other.aof").write_bytes(encode([("FUNCTION", "LOAD", code)]))
+    assert "another set" in question(other)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import socket
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import IO, Any
 
 Command = Sequence[object]
 
@@ -32,6 +32,11 @@ class Client:
             if isinstance(reply, Refused):
                 raise reply
         return replies
+
+    def stream(self, *command: object) -> IO[bytes]:
+        """Send a command, and return the stream with its raw reply."""
+        self._connection.sendall(encode([command]))
+        return self._replies
 
     def receive(self) -> Any:
         """Return the next reply. An error is returned as `Refused`."""

@@ -136,7 +136,7 @@ def _sums(
 
 
 def additions(key: OldKey, target: bytes, items: Sequence[Item]) -> Iterator[Command]:
-    """Yield the commands that add items of an old key to a key."""
+    """Yield the commands that copy recovered items into `target`."""
     if items:
         yield from ADDITIONS[key.kind](key, target, items)
 

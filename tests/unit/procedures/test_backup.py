@@ -176,6 +176,25 @@ def test_restore_of_a_backup_that_was_taken(fake):
     assert fake.keys() == [KEYS] * 3
 
 
+@pytest.mark.parametrize(
+    ("name", "is_other"),
+    [("cache-20260301-120000.rdb", True), ("default-20260301-120000.rdb", False), ("a.rdb", False)],
+)
+def test_plan_and_question_name_the_other_set_of_a_backup(fake, backup, name, is_other):
+    backup = replace(backup, path=backup.path.rename(backup.path.with_name(name)))
+    plan, warning = check(fake, backup), "the backup is of the set cache, not of default"
+    assert (warning in plan.question, warning in plan.warnings) == (is_other, is_other)
+    restore_from(fake, backup)
+    assert fake.keys() == [OLDER] * 3
+
+
+def test_check_never_fills_the_disk_of_the_master(fake, backup):
+    fake.machine("redis1").free_mib = 1
+    with pytest.raises(CheckFailed, match="has 1 MiB free"):
+        check(fake, backup)
+    assert fake.events == []
+
+
 def test_every_node_keeps_its_old_data(fake, backup):
     assert restore_from(fake, backup).master == "redis1"
     assert (fake.keys(), kept_data(fake), fake.problems()) == ([OLDER] * 3, [[KEYS]] * 3, [])
