@@ -39,7 +39,8 @@ def firewall_checks(environment: Environment) -> Iterator[Requirement]:
             and not (is_existing and route.source == Outside.OPERATOR)
         ]
         routes = ports.try_routes(environment, routes)
-    except RedisHaError:  # the nodes are not reachable; `./inv status` says so
+    except RedisHaError as error:
+        yield Requirement("firewall", False, f"not checked: {error}", False, "")
         return
     for port in sorted({port for numbers in closed.values() for port in numbers}):
         names = [node.name for node in nodes if port in closed[node.name]]

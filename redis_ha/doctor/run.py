@@ -182,7 +182,8 @@ def _server_findings(environment: Environment, snapshot: Snapshot) -> Iterator[R
     """Yield the server version of each node."""
     try:
         installed = {} if snapshot.stopped else processes.installed_versions(environment, snapshot)
-    except RedisHaError:  # the nodes are not reachable; `./inv status` says so
+    except RedisHaError as error:
+        yield Requirement("supported servers", False, f"not checked: {error}", False, "")
         return
     for name, version in {**installed, **snapshot.versions}.items():
         detail, mend = version.problem or str(version), processes.upgrade_hint(environment)
