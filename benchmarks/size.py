@@ -28,7 +28,7 @@ from redis_ha import proc
 from redis_ha.backup import trial
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import phases, query
-from redis_ha.cluster.reading.client import patient, redis_client
+from redis_ha.cluster.reading.client import redis_client, with_long_timeout
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
@@ -114,7 +114,7 @@ def master_of(environment: Environment) -> Node:
 
 def fill(environment: Environment, size: int) -> None:
     """Write keys of about 500 bytes that compress to a fifth, until they take this memory."""
-    with redis_client(patient(environment), master_of(environment)) as client:
+    with redis_client(with_long_timeout(environment), master_of(environment)) as client:
         for first in count(0, BATCH):
             client.mset({f"key:{first + at}": os.urandom(80) * 5 for at in range(BATCH)})
             client.wait(2, 2000)

@@ -1,7 +1,9 @@
 """The replication buffers of a large set: the replicas' output limit, and the backlog."""
 
+from collections.abc import Iterator
+
 from redis_ha.cluster.reading import config_file
-from redis_ha.roles.redis import Redis, as_size
+from redis_ha.roles.redis import BACKLOG_SIZE, Redis, as_size
 from redis_ha.templates import read_source
 from redis_ha.text import MIB
 
@@ -11,6 +13,8 @@ LARGE = 1 << 30
 """Up to this `maxmemory`, the default buffers are large enough."""
 HARD_PARTS, SOFT_PARTS, BACKLOG_PARTS = 4, 8, 20
 """The two output limits and the recommended backlog, as fractions (1/N) of `maxmemory`."""
+REWRITE_FACTOR = 2
+"""While Redis has a forked child, each memory page that clients change exists twice."""
 SMALL_BACKLOG = (
     "a replica that falls further behind needs a full sync, and after a failover writes may wait "
     "for it"
@@ -55,3 +59,28 @@ def better_backlog(maxmemory: int, backlog: int) -> str:
     """Return the recommended size of the backlog; empty if it is large enough."""
     advised = maxmemory // BACKLOG_PARTS // MIB * MIB
     return as_size(advised) if maxmemory > LARGE and backlog < advised else ""
+
+
+def advice(settings: Redis) -> Iterator[str]:
+    """Yield what the inventory of a new set should have before its memory fills."""
+    better = better_backlog(settings.maxmemory_bytes, settings.backlog_bytes)
+    if better and not settings.chosen_backlog:
+        yield (
+            f'for a set of this size, add `{BACKLOG_SIZE} = "{better}"` to [redis.directives]; '
+            f"the backlog has {settings.backlog_size}: {SMALL_BACKLOG}"
+        )
+
+
+def memory_needed(maxmemory: int) -> int:
+    """Return the bytes that a server can take during a full sync, with our output limit."""
+    return REWRITE_FACTOR * maxmemory + (maxmemory // HARD_PARTS if maxmemory > LARGE else 0)
+
+
+def largest_maxmemory(settings: Redis, memory: int) -> int:
+    """Return the largest `maxmemory` with which a server needs no more than this memory."""
+    hard = (chosen_limit(settings) or ("0",))[0]
+    if hard.isdecimal() and int(hard):
+        return (memory - int(hard)) // REWRITE_FACTOR
+    return max(
+        min(memory // REWRITE_FACTOR, LARGE), int(memory / (REWRITE_FACTOR + 1 / HARD_PARTS))
+    )

@@ -170,6 +170,7 @@ class NodeFile:
         added = config_file.from_inventory(self.text) - config_file.from_inventory(text)
         is_incomplete = any(
             difference.current is None
+            and difference.key[:1] != config_file.LIMITS  # a smaller set needed no such line
             and not added & {difference.key[0], " ".join(difference.key[:2])}
             for difference in config_file.setting_differences(self.text, text)
         )
