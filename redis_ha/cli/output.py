@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from redis_ha.secrets import Secrets
 
 DOWNGRADE_HELP = "change nodes that were provisioned by a newer release of redis-ha"
-EVICT_HELP = "apply a `redis.maxmemory` below the memory in use: Redis evicts keys"
+EVICT_HELP = "apply a `redis.maxmemory` or a backlog that leaves too little room: Redis evicts keys"
 IN_PLACE_HELP = "restart the master in place, without a switchover"
 YES_HELP = "do not ask for confirmation of changes that affect users, such as ended sessions"
 
