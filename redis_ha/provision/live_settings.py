@@ -198,7 +198,7 @@ def _live_change(
         return None
     drift = runtime_drift.redis_drift(file.text, settings)
     outdated = config_file.differences_beside_users(file.text, file.current)
-    drift = (diff for diff in drift if not _is_tuned(run, diff, outdated))
+    drift = (diff for diff in drift if not _is_tuned(run, diff, file))
     values = config_file.as_config_set([(diff.key, diff.expected or ()) for diff in drift])
     if not values and not outdated:
         return None
@@ -215,13 +215,12 @@ def _live_change(
     return LiveChange(node, file, values)
 
 
-def _is_tuned(run: ScriptRun, drift: SettingDiff, outdated: Sequence[SettingDiff]) -> bool:
+def _is_tuned(run: ScriptRun, drift: SettingDiff, file: NodeFile) -> bool:
     """Return True if an operator has replaced our default for the replicas' limit at run time."""
-    return (
-        drift.key == buffers.LIMIT
-        and not buffers.chosen_limit(run.environment.topology.redis)
-        and all(diff.key != drift.key for diff in outdated)
-    )
+    if drift.key != buffers.LIMIT or buffers.chosen_limit(run.environment.topology.redis):
+        return False
+    saved = config_file.parse_config(file.current or "").get(buffers.LIMIT, ())
+    return all(drift.current != ((" ".join(limit),),) for limit in (*saved, buffers.DEFAULT_LIMIT))
 
 
 def _is_saved_by_rewrite(diff: SettingDiff, settings: Mapping[str, str]) -> bool:

@@ -123,7 +123,10 @@ def test_output_limit_follows_maxmemory_without_a_restart(fake):
     assert fake.events == []
 
 
-def test_output_limit_of_an_operator_stays(fake):
+@pytest.mark.parametrize("before", ["256mb", "4gb", "10gb"])
+def test_output_limit_of_an_operator_stays(fake, before):
+    change_redis(fake, maxmemory=before)
+    fake.provision()
     fake.redis("redis2").set(LIMITS, "replica 3gb 3gb 10")
     change_redis(fake, maxmemory="10gb")
     fake.provision()
