@@ -38,7 +38,8 @@ class _EmptyNode(SshNode):
     """A machine on which nothing is installed yet. It is never contacted."""
 
     def execute(self, command: Command) -> Result:
-        return Result(command.argv, 1, "")
+        is_known = command.argv[0] in ("systemctl", "redis-server")  # it has no unit or version
+        return Result(command.argv, 0 if is_known else 1, "")
 
     def read(self, *paths: str) -> dict[str, str | None]:
         return dict.fromkeys(paths)
