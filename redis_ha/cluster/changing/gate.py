@@ -268,13 +268,14 @@ def _move_master(
     environment: Environment, intent: Intent, log: Log, stop: Stop, way_out: str
 ) -> bool:
     """Make another node master; return False if the intent lets this one stop as master."""
+    if intent not in (Intent.ROLLING, Intent.REPAIR):
+        return False
+    wait.wait_for_syncs(environment)
     try:
         if intent is Intent.ROLLING:
             log(str(switchover.switch_over(environment)))
-        elif intent is Intent.REPAIR:
-            log(str(reachable.switch_over(environment, None, log)))
         else:
-            return False
+            log(str(reachable.switch_over(environment, None, log)))
     except RedisHaError as error:
         if intent is Intent.REPAIR:
             log(f"{stop.name} restarts without a switchover: {error.diagnosis.statement}")

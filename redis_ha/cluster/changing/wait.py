@@ -147,6 +147,11 @@ def require(
     return snapshot
 
 
+def wait_for_syncs(environment: Environment) -> None:
+    """Let running loads and syncs finish, before a step with a short and fixed time limit."""
+    wait_for(environment, lambda now: not phases.is_syncing(now), requires_password=False)
+
+
 def while_progressing(
     read: Callable[[], Snapshot], accept: Accept, deadline: Deadline, what: str = ""
 ) -> Snapshot:
@@ -244,8 +249,7 @@ def explain(environment: Environment, snapshot: Snapshot, deadline: Deadline | N
     guarded = guards.read_guarded(environment, snapshot)
     disks, waits = storage.full_disks(snapshot, guarded.reports), guards.wait_reasons(guarded)
     stops = processes.diagnose_stops(environment, snapshot)
-    is_syncing = any(item.phase not in phases.FORKS.values() for item in phases.of_set(snapshot))
-    advice = [UNFINISHED_SYNC] if is_syncing else []
+    advice = [UNFINISHED_SYNC] if phases.is_syncing(snapshot) else []
     if deadline and deadline.has_sync_loop:
         advice = [SYNC_LOOP]
     return "; ".join(map(str, [*disks, *problems, *stops, *waits, *advice]))

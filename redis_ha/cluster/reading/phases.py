@@ -34,17 +34,22 @@ def of_set(snapshot: Snapshot) -> Iterator[Progress]:
             yield Progress(server.name, CATCHING_UP, done=-lag)  # it grows as the gap shrinks
 
 
+def is_syncing(snapshot: Snapshot) -> bool:
+    """Return True if a server is loading, or is on its way to the master's data."""
+    return any(item.phase not in FORKS.values() for item in of_set(snapshot))
+
+
 def of_server(name: str, info: Info) -> Iterator[Progress]:
     """Yield the phases that a server's own INFO shows."""
 
     def counted(phase: str, done: str, total: str) -> Progress:
         return Progress(name, phase, int(info.get(done, 0)), int(info.get(total, 0)))
 
-    is_syncing = info.get("master_sync_in_progress")
+    has_sync = info.get("master_sync_in_progress")
     if info.get("loading") or info.get("async_loading"):
-        phase = LOADING_SNAPSHOT if is_syncing else LOADING
+        phase = LOADING_SNAPSHOT if has_sync else LOADING
         yield counted(phase, "loading_loaded_bytes", "loading_total_bytes")
-    elif is_syncing:
+    elif has_sync:
         phase = RECEIVING if info.get("master_sync_read_bytes") else WAITING
         yield counted(phase, "master_sync_read_bytes", "master_sync_total_bytes")
     for field, phase in FORKS.items():

@@ -17,6 +17,7 @@ from shlex import split
 
 import redis
 
+from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading import acl, acl_rules, config_file, query
 from redis_ha.cluster.reading.client import (
     Server,
@@ -396,6 +397,7 @@ def renew_links(
     Args:
         is_old: also disconnect replicas that use this user, because its password has changed.
     """
+    wait.wait_for_syncs(environment)  # closing its link would restart a full sync
     user = replica.user or users.DEFAULT
     with redis_client(environment, master) as client:
         links = client.client_list(_type="replica")
