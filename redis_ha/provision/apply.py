@@ -28,6 +28,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
     application_servers,
+    buffers,
     capacity,
     config_check,
     current_master,
@@ -335,6 +336,11 @@ def _plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     snapshot = capacity.require_room(run, snapshot, files)
     for loss in guard.history_losses(files):
         run.log(loss)
+    is_new = not any(file.is_managed for node_files in files.values() for file in node_files)
+    for advice in (
+        buffers.advice(run.environment.topology.redis) if is_new and run.has_servers else ()
+    ):
+        run.log(advice)
     return CheckedChange(snapshot, choice, files)
 
 

@@ -22,7 +22,7 @@ from redis_ha.nodes import Node, identity, neighbours, read_from_all, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
 from redis_ha.providers import ExistingMachines, Log
-from redis_ha.provision import other_instances, plan, stored_data
+from redis_ha.provision import buffers, other_instances, plan, stored_data
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
 from redis_ha.roles.redis import NAME as REDIS
@@ -40,8 +40,6 @@ MEMORY_FILES = (
     "/sys/fs/cgroup/memory.max",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes",
 )
-REWRITE_FACTOR = 2
-"""While Redis has a forked child, each memory page that clients change exists twice."""
 
 Down = Literal["stop", "purge", "purge-data"]
 """On existing machines, `purge` also moves the data aside, and `purge-data` deletes them."""
@@ -189,7 +187,7 @@ def _address_text(node: Node, addresses: str) -> str:
 
 
 def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
-    """Yield a warning if machines have too little memory for all their sets and a rewrite."""
+    """Yield a warning if machines have too little memory for all their sets during a full sync."""
     redis = environment.topology.redis
     nodes = [node for node in environment.redis_nodes if node.is_machine]
     rooms = run_each(nodes, partial(_memory_room, environment)).values()
@@ -199,7 +197,7 @@ def memory_warnings(environment: Environment) -> Iterator[Diagnosis]:
         fix = f"set at most {limit_mib}mb" if limit_mib > 0 else "lower it for all sets"
         yield Diagnosis(
             f"`redis.maxmemory` of {redis.maxmemory} does not fit into {machines} with room for a "
-            "rewrite, so the kernel may kill Redis",
+            "rewrite and the replication buffers, so the kernel may kill Redis",
             fix=f"{fix}, or add memory",
         )
 
@@ -210,7 +208,8 @@ def _memory_room(environment: Environment, node: Node) -> tuple[int, str] | None
         return None
     others = [entry for entry in neighbours.on_node(environment, node) if entry.maxmemory_bytes]
     shares = "".join(f", {entry.maxmemory_bytes >> 20} MiB for {entry}" for entry in others)
-    room = size // REWRITE_FACTOR - sum(entry.maxmemory_bytes for entry in others)
+    free = size - sum(buffers.memory_needed(entry.maxmemory_bytes) for entry in others)
+    room = buffers.largest_maxmemory(environment.topology.redis, free)
     return room, f"{node.name} ({size >> 20} MiB{shares})"
 
 

@@ -154,3 +154,10 @@ def test_buffers_fit_the_limit(limit, backlog, clients):
     assert table.backlog_size == backlog
     assert f"maxmemory-clients {clients}" in table.lines
     assert "maxmemory-clients 5%" in replace(table, directives={"maxmemory-clients": "5%"}).lines
+
+
+def test_only_the_first_run_recommends_a_backlog(empty):
+    change_redis(empty, maxmemory="10gb")
+    for _ in range(2):
+        empty.provision()
+        assert sum('add `repl-backlog-size = "512mb"`' in line for line in empty.lines) == 1

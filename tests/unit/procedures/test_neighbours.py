@@ -107,7 +107,7 @@ def test_application_server_takes_one_set_without_a_name(anna, stranger, command
 
 
 @pytest.mark.parametrize(
-    ("limit", "fixes"), [("512mb", []), ("1gb", ["set at most 512mb, or add memory"])]
+    ("limit", "fixes"), [("320mb", []), ("1gb", ["set at most 320mb, or add memory"])]
 )
 def test_memory_of_all_sets_adds_up(anna, registered, limit, fixes):
     warnings = machines.memory_warnings(anna.edit(maxmemory=limit).environment)

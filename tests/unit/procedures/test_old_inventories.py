@@ -473,7 +473,7 @@ def test_server_of_a_set_takes_no_proxy_of_another(team, empty):
         identity.require_no_other_set(ben.environment)
 
 
-@pytest.mark.parametrize(("limit", "count"), [("2gb", 0), ("3gb", 1), ("0", 0)])
+@pytest.mark.parametrize(("limit", "count"), [("1820mb", 0), ("2gb", 1), ("0", 0)])
 def test_maxmemory_needs_room_for_a_rewrite(team, empty, limit, count):
     anna = team[0].edit(maxmemory=limit)
     anna.up()
