@@ -191,7 +191,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         ]
     findings = _with_stopped_guards(findings, states)
     found = replace(found, findings=findings, states=states, replaced=replaced.result())
-    return applied.compare(environment, recorded.result(), found)
+    # The record of another release has that release's defaults.
+    return found if others else applied.compare(environment, recorded.result(), found)
 
 
 def _with_start_advice(stop: Diagnosis) -> Diagnosis:
