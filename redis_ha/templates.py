@@ -159,9 +159,16 @@ def render(template: str, /, **context: object) -> str:
     """Render the template `files/TEMPLATE`.
 
     Raises:
-        jinja2.UndefinedError: the template uses a variable that `context` does not have.
+        RedisHaError: it has a syntax error, or uses a variable that `context` does not have.
     """
-    return _environment(folders()).get_template(template).render(**context)
+    from jinja2 import TemplateError
+
+    try:
+        return _environment(folders()).get_template(template).render(**context)
+    except TemplateError as error:
+        frames = traceback.extract_tb(error.__traceback__)
+        lines = ["", *(f":{frame.lineno}" for frame in frames if frame.filename.endswith(template))]
+        raise RedisHaError(f"files/{template}{lines[-1]}: {error.message}") from error
 
 
 def read_source(name: str) -> str:

@@ -16,7 +16,7 @@ from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.places import hide_from_git
 from redis_ha.proc import Result
 from redis_ha.providers import Ssh
-from redis_ha.provision import files, plan
+from redis_ha.provision import config_check, files, plan
 from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import firewall, node_certificates
 from redis_ha.provision.files import NodeFile
@@ -71,6 +71,7 @@ def export(environment: Environment, folder: Path) -> list[Path]:
     """
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise RedisHaError(f"{folder} is not empty: name a new folder")
+    config_check.require_complete_templates(environment.topology)
     planned = _without_connections(environment)
     folder.mkdir(PRIVATE, parents=True, exist_ok=True)
     hide_from_git(folder, "*")  # the operator will fill in the passwords

@@ -4,7 +4,6 @@ import re
 from pathlib import Path
 
 import pytest
-from jinja2 import UndefinedError
 
 from redis_ha import roles, templates
 from redis_ha.errors import RedisHaError
@@ -19,13 +18,19 @@ def template(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_unknown_variable_is_an_error(template: Path) -> None:
     template.write_text("port {{ prot }}\n")
-    with pytest.raises(UndefinedError, match="'prot' is undefined"):
+    with pytest.raises(RedisHaError, match=r"^files/a\.j2:1: 'prot' is undefined"):
+        templates.render("a.j2", port=1)
+
+
+def test_syntax_error_names_its_line(template: Path) -> None:
+    template.write_text("bind\nport {{ port }\n")
+    with pytest.raises(RedisHaError, match=r"^files/a\.j2:2: unexpected"):
         templates.render("a.j2", port=1)
 
 
 def test_unknown_attribute_is_an_error(template: Path) -> None:
     template.write_text("{{ path.nmae }}\n")
-    with pytest.raises(UndefinedError, match="nmae"):
+    with pytest.raises(RedisHaError, match="nmae"):
         templates.render("a.j2", path=Path("/etc"))
 
 
