@@ -9,10 +9,12 @@ use RedisHa\Sentinel\Settings;
 use RedisHa\Typo3Sentinel\Cache\RedisSentinelBackend;
 use RedisHa\Typo3Sentinel\Locking\LockSettings;
 use RedisHa\Typo3Sentinel\Session\FrugalSessionManager;
+use RedisHa\Typo3Sentinel\Session\NewIdReporter;
 use RedisHa\Typo3Sentinel\Session\RedisSentinelSessions;
 use SensitiveParameter;
 use TYPO3\CMS\Core\Information\Typo3Version;
 use TYPO3\CMS\Core\Session\SessionManager;
+use TYPO3\CMS\Core\Session\UserSessionManager;
 
 /**
  * Moves caches, sessions and locks to Redis. Call it at the end of config/system/additional.php, once for each set
@@ -185,6 +187,7 @@ final class Setup
         $variables['SYS']['session'][$kind]['backend'] = RedisSentinelSessions::class;
         $variables['SYS']['session'][$kind]['options'] = $options;
         $variables['SYS']['Objects'][SessionManager::class] ??= ['className' => FrugalSessionManager::class];
+        $variables['SYS']['Objects'][UserSessionManager::class] ??= ['className' => NewIdReporter::class];
     }
 
     /**

@@ -8,6 +8,7 @@ use Closure;
 use InvalidArgumentException;
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
+use RedisHa\Sentinel\Memory;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
 use RedisHa\Typo3Sentinel\Setup;
@@ -27,6 +28,10 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     private const KEYS_AT_A_TIME = 1000;
     /** A request deals with one or two sessions, but a worker may read any number. */
     private const REMEMBERED_SESSIONS = 100;
+    /** The cleanup in a request ends after this many steps that each remove fewer than `FEW_SESSIONS`. */
+    private const CLEANUP_STEPS = 4;
+    private const FEW_SESSIONS = 50;
+    private const CURSOR_LIFETIME_S = 604_800;
 
     /**
      * KEYS: the session, the receipt of this call. ARGV: its data, whether it may replace an anonymous session.
@@ -84,6 +89,9 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return {found[1], count}
         LUA;
 
+    /** @var array<string, true> the IDs that this process has generated, and has not tried to store */
+    private static array $newIds = [];
+
     private string $prefix = '';
     private int $database = 0;
     /** @var array<mixed> */
@@ -119,9 +127,18 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
         return (new DatabaseSessionBackend())->hash($sessionId);
     }
 
+    /** Note an ID that was just generated. Until `set()`, Redis cannot have its session, and is not asked for it. */
+    public function noteNewId(string $sessionId): void
+    {
+        self::$newIds = array_slice([$sessionId => true] + self::$newIds, 0, self::REMEMBERED_SESSIONS, preserve_keys: true);
+    }
+
     /** @return array<mixed> */
     public function get(string $sessionId): array
     {
+        if (isset(self::$newIds[$sessionId])) {
+            throw new SessionNotFoundException('The session is not stored yet.', 1481885583);
+        }
         $key = $this->key($this->hash($sessionId));
         [, $session] = $this->read($key);
         $this->rememberUser($key, $this->knownUsers[$key] ?? self::userOf($session));
@@ -135,6 +152,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
      */
     public function set(string $sessionId, array $sessionData): array
     {
+        unset(self::$newIds[$sessionId]);
         $hash = $this->hash($sessionId);
         $session = $this->stamp($sessionData, $hash);
         $data = Record::encode($session);
@@ -164,6 +182,9 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     public function update(string $sessionId, array $sessionData): array
     {
         $hash = $this->hash($sessionId);
+        if (isset(self::$newIds[$sessionId])) {
+            return $this->stamp($sessionData, $hash); // TYPO3's database backend stores nothing either.
+        }
         $key = $this->key($hash);
         $base = null;
         do {
@@ -198,6 +219,9 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     public function remove(string $sessionId): bool
     {
         $this->lastRemoved = $this->key($this->hash($sessionId));
+        if (isset(self::$newIds[$sessionId])) {
+            return false;
+        }
 
         return $this->write(['EVAL', self::REMOVE, 2, $this->lastRemoved, $this->key($sessionId)], $tries) > 0 || $tries > 1;
     }
@@ -229,7 +253,7 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     public function collectGarbage(int $maximumLifetime, int $maximumAnonymousLifetime = 0): void
     {
         try {
-            $this->clean($this->ends($maximumLifetime, $maximumAnonymousLifetime), $this->runAtOnce(...));
+            $this->resumeCleanup($this->ends($maximumLifetime, $maximumAnonymousLifetime));
         } catch (Unavailable | CommandFailed $failure) {
             if (!$failure instanceof Unavailable || !$failure->isPassing) {
                 throw new NotAvailable("Old sessions cannot be removed: {$failure->getMessage()}", 1766577605);
@@ -317,7 +341,13 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     {
         $count = 0;
         $this->onOneMaster(function () use ($ends, &$count): void {
-            $count += $this->clean($ends, fn (array $command): mixed => $this->write($command, andBarrier: true));
+            $cursor = '0';
+            do {
+                /** @var array{string, int} $reply */
+                $reply = $this->write($this->cleanupStep($cursor, $ends), andBarrier: true);
+                [$cursor, $removed] = $reply;
+                $count += $removed;
+            } while ($cursor !== '0');
         });
 
         return $count;
@@ -347,21 +377,31 @@ class RedisSentinelSessions implements SessionBackendInterface, HashableSessionB
     }
 
     /**
+     * Clean a part of the database, from where the last request stopped. Without APCu to remember that, clean it all.
+     *
      * @param array{int, int} $ends
-     * @param Closure(list<int|string>): mixed $run runs a command
-     * @return int the number of removed sessions
      */
-    private function clean(array $ends, Closure $run): int
+    private function resumeCleanup(array $ends): void
     {
-        [$cursor, $total] = ['0', 0];
+        $memory = new Memory("redis-sentinel {$this->client()->settings->id()} {$this->database} {$this->prefix} ");
+        $cursor = is_string($saved = $memory->get('cursor')) ? $saved : '0';
+        $stepsLeft = $memory->isShared ? self::CLEANUP_STEPS : PHP_INT_MAX;
         do {
             /** @var array{string, int} $reply */
-            $reply = $run(['EVAL', self::CLEAN, 0, $cursor, Client::pattern($this->prefix), ...$ends]);
-            [$cursor, $count] = $reply;
-            $total += $count;
-        } while ($cursor !== '0');
+            $reply = $this->runAtOnce($this->cleanupStep($cursor, $ends));
+            [$cursor, $removed] = $reply;
+            $stepsLeft -= $removed < self::FEW_SESSIONS ? 1 : 0;
+        } while ($cursor !== '0' && $stepsLeft > 0);
+        $memory->set('cursor', $cursor, self::CURSOR_LIFETIME_S);
+    }
 
-        return $total;
+    /**
+     * @param array{int, int} $ends
+     * @return list<int|string>
+     */
+    private function cleanupStep(string $cursor, array $ends): array
+    {
+        return ['EVAL', self::CLEAN, 0, $cursor, Client::pattern($this->prefix), ...$ends];
     }
 
     /** @param list<int|string> $command */
