@@ -20,6 +20,7 @@ DATA=/var/lib/redis-ha/site
 CONSOLE=/usr/local/lib/redis-ha/typo3
 STATE=/usr/local/share/redis-ha/php/bin/typo3-state.php
 PHP=/usr/local/lib/redis-ha/php
+REDIS_PASSWORD_FILE=/etc/redis-ha/typo3/redis-password
 SENTINEL_PASSWORD=/etc/redis-ha/typo3/sentinel-password
 OWN_PROJECT='"name": "redis-ha/site"'
 # The SHA-256 digests of the web role's first page, in all releases
@@ -319,14 +320,17 @@ main() {
 	add_units mariadb=mariadb.service
 	add_units php=redis-web-php.service
 	add_signal php=USR2
-	local settings=$SITE/config/system/redis.php has_new_settings=
-	cmp -s "$FILES/files$settings" "$ROOT$settings" || has_new_settings=yes
+	local file has_new_settings=
+	for file in "$SITE/config/system/redis.php" "$REDIS_PASSWORD_FILE"; do
+		cmp -s "$FILES/files$file" "$ROOT$file" || has_new_settings=yes
+	done
 	if [ -e "$PAYLOAD/project/source" ]; then
 		set_up_project
 	else
 		set_up_sample
 	fi
-	# The opcode cache would keep the old settings for 2 s, and Redis may change sooner
+	# The opcode cache would keep the old settings for 2 s, and Redis may change sooner. Idle workers
+	# would keep their connections, which a rotation takes for clients with the old password.
 	if [ -n "$has_new_settings" ] && [ -z "$CHECK" ]; then reload_php; fi
 	stop_unneeded watch redis-site-watch.service
 	stop_unneeded scheduler redis-site-scheduler.timer

@@ -62,6 +62,26 @@ final class TlsTest extends TestCase
         self::assertSame('kept', run_worker('releaseInFork', $settings));
     }
 
+    public function testAPersistentConnectionIsReusedOnlyWithTheSameOptionsAndAuthority(): void
+    {
+        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        $settings = ['server' => '127.0.0.1:' . self::$port, 'password' => self::PASSWORD, 'persistent' => true] + RedisSet::PATIENT;
+        $loginsAfterRequest = static function (array $tls) use ($settings): int {
+            [$statistics] = (new Client(new Settings(...$settings, tls: $tls)))->run([['INFO', 'commandstats']]);
+
+            return (int) explode('cmdstat_auth:calls=', $statistics)[1];
+        };
+        $logins = $loginsAfterRequest($tls);
+        self::assertSame($logins, $loginsAfterRequest($tls));
+
+        touch($tls['cafile'], 1);
+        clearstatcache();
+        self::assertSame($logins + 1, $loginsAfterRequest($tls));
+
+        $this->expectException(Unavailable::class);
+        $loginsAfterRequest(['peer_name' => 'other.example'] + $tls);
+    }
+
     public function testACertificateOfAKnownAuthorityIsAccepted(): void
     {
         $client = $this->client(['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example']);

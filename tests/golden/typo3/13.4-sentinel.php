@@ -34,7 +34,7 @@ $cachesInRedis = (static function (): array {
         'pages' => 5,
         'rootline' => 6,
     ];
-    $defaults = ['prefix' => '', 'cachePrefix' => '', 'oneWebServer' => true, 'databases' => []];
+    $defaults = ['prefix' => '', 'cachePrefix' => '', 'oneWebServer' => true, 'persistent' => true, 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
     $local = is_array($local) ? array_replace($defaults, $local) : [];
     $parts = [...array_keys($databases), 'frontendSessions'];
@@ -112,6 +112,8 @@ $cachesInRedis = (static function (): array {
             'master' => 'mymaster',
             'password' => $passwords[0],
             'sentinelPassword' => $passwords[1],
+            // Each PHP worker keeps its connection, unless redis.local.php says 'persistent' => false.
+            ...(property_exists(\RedisHa\Sentinel\Settings::class, 'persistent') ? ['persistent' => $local['persistent']] : []),
             // How long a request waits for a failover. Older releases of the extension have no such setting.
             ...(class_exists(\RedisHa\Sentinel\Deadline::class) ? ['failoverWaitS' => 7.25] : []),
         ],

@@ -32,7 +32,7 @@ $cachesInRedis = (static function (): array {
         'pages' => 7,
         'news' => 14,
     ];
-    $defaults = ['prefix' => 'shop_', 'cachePrefix' => '', 'oneWebServer' => true, 'databases' => []];
+    $defaults = ['prefix' => 'shop_', 'cachePrefix' => '', 'oneWebServer' => true, 'persistent' => true, 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
     $local = is_array($local) ? array_replace($defaults, $local) : [];
     $parts = [...array_keys($databases), 'frontendSessions'];
@@ -110,6 +110,8 @@ $cachesInRedis = (static function (): array {
             'user' => 'it\'s',
             'password' => $passwords[0],
             'tls' => true,
+            // Each PHP worker keeps its connection, unless redis.local.php says 'persistent' => false.
+            ...(property_exists(\RedisHa\Sentinel\Settings::class, 'persistent') ? ['persistent' => $local['persistent']] : []),
         ],
         databases: array_replace($databases, $local['databases']),
         oneWebServer: $local['oneWebServer'],

@@ -151,7 +151,7 @@ class RedisSentinelBackend extends AbstractBackend implements TaggableBackendInt
         }
     }
 
-    /** TYPO3's own backend has this option. Here all caches share one connection. */
+    /** TYPO3's own backend has this option. Here `persistent` is a setting of the servers. */
     protected function setPersistentConnection(mixed $persistentConnection): void
     {
     }

@@ -83,7 +83,7 @@ final class Client
         $start = $now = microtime(true);
         $deadline = $waitS instanceof Deadline ? $waitS : new Deadline($waitS);
         $mayWait = fn (): bool => $deadline->allowsWaiting($start, $replicas > 0, $this->sentinels->isDownFor(...));
-        $isWaiting = false;
+        $isWaiting = $isReplacement = false;
         for ($try = 1; ; $try++) {
             $connection = $this->connection;
             $wasOpen = $connection !== null;
@@ -95,7 +95,7 @@ final class Client
             try {
                 if ($connection === null || $now - $this->checkedAt >= $this->settings->addressLifetimeS) {
                     $maxAgeS = $try === 1 ? $this->settings->addressLifetimeS : self::NEW_S;
-                    $connection = $this->connect($maxAgeS, $database, $isWaiting, $keepsWaiting);
+                    $connection = $this->connect($maxAgeS, $database, $isWaiting, $isReplacement, $keepsWaiting);
                 }
                 $batch = $commands instanceof Closure ? $commands($this->replication) : $commands;
                 $isSent = true;
@@ -113,7 +113,8 @@ final class Client
                 return $replies;
             } catch (Unavailable $failure) {
                 // The server may have closed an idle connection.
-                $wasIdle = $wasOpen && $try === 1 && !$failure->isSilent && $connection?->isOpen() !== true;
+                $mayBeStale = $this->connection?->mayBeStale() === true;
+                $wasIdle = !$failure->isSilent && ($mayBeStale || ($wasOpen && $try === 1 && $connection?->isOpen() !== true));
                 $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
                 $isWaiting = $failure->isPassing && $mayWait();
                 $silent = $failure->isSilent ? $this->address() : null;
@@ -124,8 +125,10 @@ final class Client
                     $this->close();
                 }
                 if ($silent !== null && !$isWaiting) {
-                    $this->probe($silent);
+                    // If the server answers a new connection, only the persistent one was dead.
+                    $wasIdle = $this->probe($silent, $mayBeStale) && $mayBeStale;
                 }
+                $isReplacement = $mayBeStale && $wasIdle;
                 if ($isFinal || !($wasIdle || $isWaiting || ($try < 3 && $this->hasNewMaster(byMajority: false)))) {
                     $this->deadline->failed();
                     throw $failure;
@@ -213,17 +216,18 @@ final class Client
      * is older than `addressLifetimeS`.
      *
      * @param bool $isWaiting the caller waits for a failover, so the breaker would not save it any time
+     * @param bool $isReplacement it replaces a dead persistent connection, which the breaker has already allowed
      * @param Closure(): bool $keepsWaiting
      * @throws Unavailable there is no master
      */
-    private function connect(float $maxAgeS, int $database, bool $isWaiting, Closure $keepsWaiting): Connection
+    private function connect(float $maxAgeS, int $database, bool $isWaiting, bool $isReplacement, Closure $keepsWaiting): Connection
     {
         $address = $this->sentinels->master($maxAgeS, byMajority: $isWaiting);
         $this->address = $address;
         if ($this->connection !== null && !$this->connection->address->equals($address)) {
             $this->close();
         }
-        $connection = $this->connection ??= $this->open($address, ignoresBreaker: $isWaiting);
+        $connection = $this->connection ??= $this->open($address, $isWaiting || $isReplacement, $this->settings->persistent);
         [$reply] = $connection->run([['INFO', 'replication']], $database, keepsWaiting: $keepsWaiting);
         $this->breaker->answered($address);
         $master = Replication::parse($reply);
@@ -243,15 +247,16 @@ final class Client
         return $connection;
     }
 
-    private function open(Address $address, bool $ignoresBreaker = false): Connection
+    private function open(Address $address, bool $ignoresBreaker = false, bool $isPersistent = false): Connection
     {
         if (!$ignoresBreaker && !$this->breaker->allows($address)) {
             throw new Unavailable("{$address} did not answer a moment ago");
         }
         $settings = $this->settings;
         $timeouts = [$settings->connectTimeoutS, $settings->readTimeoutS];
+        $slot = $isPersistent ? Slot::take($address, $settings->login, $settings->tlsOptions()) : null;
         try {
-            return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts);
+            return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts, slot: $slot);
         } catch (Unavailable $failure) {
             if ($failure->isPassing) { // Otherwise the breaker would hide the cause.
                 $this->breaker->failed($address);
@@ -260,13 +265,21 @@ final class Client
         }
     }
 
-    /** After a late reply, open the breaker only if the server fails a probe too. It may just have been busy. */
-    private function probe(Address $address): void
+    /**
+     * After a late reply, open the breaker only if the server fails a probe too. It may just have been busy.
+     *
+     * @return bool whether the server has answered
+     */
+    private function probe(Address $address, bool $ignoresBreaker): bool
     {
         $timeoutS = min($this->settings->readTimeoutS, self::PROBE_S);
-        if ($this->breaker->isOpen($address) || !Connection::probe($address, $this->settings->tlsOptions(), $timeoutS)) {
+        $answers = ($ignoresBreaker || !$this->breaker->isOpen($address))
+            && Connection::probe($address, $this->settings->tlsOptions(), $timeoutS);
+        if (!$answers) {
             $this->breaker->failed($address);
         }
+
+        return $answers;
     }
 
     /**

@@ -34,12 +34,23 @@ final class Connection
 
     private const LONGEST_REPLY = 200;
 
+    /** Commands that may share a round trip with SELECT: if that fails, they do no harm in the wrong database. */
+    private const READS = ['GET', 'MGET', 'EXISTS', 'SMEMBERS', 'SCAN', 'INFO'];
+    /** Commands that can leave a state in the connection, which no other request may inherit. */
+    private const STATEFUL = '/^(AUTH|HELLO|RESET|CLIENT|MULTI|WATCH|MONITOR|SCRIPT|[PS]?(UN)?SUBSCRIBE|P?SYNC|REPLCONF)$/i';
+
     private readonly Socket $socket;
     private bool $isLoggedIn;
-    private int $database = 0;
+    /** Null until a persistent connection has selected one. */
+    private ?int $database;
+    private bool $isReusable;
+    /** It stays true if a fatal error interrupts an exchange. Shutdown functions may then still use this object. */
+    private bool $awaitsReplies = false;
+    private bool $hasAnswered = false;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
+     * @param Slot|null $slot makes the connection persistent
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -49,10 +60,13 @@ final class Connection
         float $connectTimeoutS,
         private readonly float $readTimeoutS,
         float $handshakeExtraS = Socket::HANDSHAKE_EXTRA_S,
+        ?Slot $slot = null,
     ) {
-        $this->isLoggedIn = $login->password->isEmpty();
         $isPlain = ($tls['optional'] ?? false) === true && $this->answersWithoutTls($connectTimeoutS);
-        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS);
+        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS, $slot);
+        $this->isLoggedIn = $this->socket->isReused || $login->password->isEmpty();
+        $this->isReusable = $slot !== null;
+        $this->database = $slot === null ? 0 : null;
     }
 
     /**
@@ -75,28 +89,42 @@ final class Connection
      * Send commands in one round trip and return their replies; false stands for nil.
      *
      * @param list<list<int|float|string>> $commands
+     * @param int|null $database null selects none, as for a Sentinel
      * @param float $blockS how long the commands may block by themselves
      * @param (Closure(): bool)|null $keepsWaiting asked when a reply is late; true waits a moment longer
      * @return list<mixed>
      * @throws Unavailable the server did not run them all
      * @throws CommandFailed a command is wrong
      */
-    public function run(array $commands, int $database = 0, float $blockS = 0.0, ?Closure $keepsWaiting = null): array
+    public function run(array $commands, ?int $database = 0, float $blockS = 0.0, ?Closure $keepsWaiting = null): array
     {
-        if (!$this->isLoggedIn || $database !== $this->database) {
+        $database ??= $this->database;
+        $names = array_column($commands, 0);
+        $this->isReusable = $this->isReusable && preg_grep(self::STATEFUL, $names) === [];
+        if (!$this->isLoggedIn || ($database !== $this->database && array_diff($names, self::READS) !== [])) {
             // In a round trip of their own: if one of them fails, Redis still runs what follows it.
-            $this->exchange($this->preparation($database), 0.0, $keepsWaiting, mayChangeData: false);
+            $this->exchange($this->preparation($database), $database, 0.0, $keepsWaiting, mayChangeData: false);
             $this->isLoggedIn = true;
-            $this->database = $database;
+        }
+        $select = $this->preparation($database);
+        $replies = $this->exchange([...$select, ...$commands], $database, $blockS, $keepsWaiting, mayChangeData: $select === []);
+        if ($this->isReusable) {
+            $this->socket->allowReuse();
         }
 
-        return $this->exchange($commands, $blockS, $keepsWaiting, mayChangeData: true);
+        return array_slice($replies, count($select));
     }
 
-    /** Return true if neither side has closed it. That costs no round trip. */
+    /** Return true if an earlier request has opened it, and it has not answered since. A firewall may have dropped it. */
+    public function mayBeStale(): bool
+    {
+        return $this->socket->isReused && !$this->hasAnswered;
+    }
+
+    /** Return true if neither side has closed it, and no exchange is unfinished. That costs no round trip. */
     public function isOpen(): bool
     {
-        return $this->socket->isOpen();
+        return !$this->awaitsReplies && $this->socket->isOpen();
     }
 
     /** Keep it from the programs that this process starts, where PHP can do that. */
@@ -113,11 +141,22 @@ final class Connection
 
     /**
      * @param list<list<int|float|string>> $commands
+     * @param int|null $database the one that is selected afterwards
      * @param (Closure(): bool)|null $keepsWaiting
      * @return list<mixed>
      */
-    private function exchange(#[SensitiveParameter] array $commands, float $blockS, ?Closure $keepsWaiting, bool $mayChangeData): array
-    {
+    private function exchange(
+        #[SensitiveParameter]
+        array $commands,
+        ?int $database,
+        float $blockS,
+        ?Closure $keepsWaiting,
+        bool $mayChangeData,
+    ): array {
+        if ($this->awaitsReplies) {
+            $this->close(); // The write then fails before it sends anything.
+        }
+        $this->awaitsReplies = true;
         $replies = [];
         $left = count($commands);
         try {
@@ -125,6 +164,7 @@ final class Connection
             $this->socket->write(array_splice($commands, 0), $this->readTimeoutS + $blockS);
             while ($left-- > 0) {
                 $replies[] = $this->socket->read($keepsWaiting);
+                $this->hasAnswered = true;
             }
         } catch (CommandFailed $error) {
             $this->close();
@@ -132,12 +172,14 @@ final class Connection
         } catch (Unavailable $failure) {
             throw $mayChangeData ? $failure : new Unavailable($failure->getMessage(), isSilent: $failure->isSilent);
         }
+        $this->database = $database;
+        $this->awaitsReplies = false;
 
         return $replies;
     }
 
     /** @return list<list<string>> what has to run before other commands */
-    private function preparation(int $database): array
+    private function preparation(?int $database): array
     {
         $commands = $this->isLoggedIn ? [] : [$this->login->command()];
         if ($database !== $this->database) {

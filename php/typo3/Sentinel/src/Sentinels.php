@@ -58,9 +58,9 @@ final class Sentinels
      * @throws Unavailable it does not answer, or knows no such master
      * @throws CommandFailed it refuses the command
      */
-    public function askOne(Address $sentinel): Address
+    public function askOne(Address $sentinel, bool $isPersistent = false): Address
     {
-        [$reply] = $this->query($sentinel, ['get-master-addr-by-name']);
+        [$reply] = $this->query($sentinel, ['get-master-addr-by-name'], $isPersistent);
         [$host, $port] = is_array($reply) ? $reply + [null, null] : [null, null];
         if (!is_string($host) || !is_numeric($port)) {
             throw new Unavailable("{$sentinel} knows no master `{$this->settings->master}`");
@@ -105,16 +105,20 @@ final class Sentinels
      * @param list<string> $subcommands those of SENTINEL that take the master's name
      * @return list<mixed>
      */
-    private function query(Address $sentinel, array $subcommands): array
+    private function query(Address $sentinel, array $subcommands, bool $isPersistent = false): array
     {
         $settings = $this->settings;
         $timeoutS = $settings->connectTimeoutS;
         $tls = $settings->tlsOptions();
-        $connection = new Connection($sentinel, $settings->sentinelLogin, $tls, $timeoutS, $timeoutS);
+        $slot = $isPersistent ? Slot::take($sentinel, $settings->sentinelLogin, $tls) : null;
+        $connection = new Connection($sentinel, $settings->sentinelLogin, $tls, $timeoutS, $timeoutS, slot: $slot);
+        $commands = array_map(static fn (string $name): array => ['SENTINEL', $name, $settings->master], $subcommands);
         try {
-            return $connection->run(array_map(static fn (string $name): array => ['SENTINEL', $name, $settings->master], $subcommands));
-        } finally {
+            return $connection->run($commands, database: null);
+        } catch (Unavailable $failure) {
             $connection->close();
+            // The silence of an old connection must not open the breaker.
+            throw $connection->mayBeStale() ? new Unavailable($failure->getMessage()) : $failure;
         }
     }
 
@@ -124,7 +128,9 @@ final class Sentinels
         $count = count($this->settings->sentinels);
         $bookmark = new Bookmark($this->settings);
         $first = $known['sentinel'] ?? $bookmark->read() % $count;
-        [$votes, $causes] = $this->collectVotes($first, $byMajority ? intdiv($count, 2) + 1 : 1);
+        // A dead persistent connection costs a vote, which only a routine check of a known address can spare.
+        $isPersistent = $this->settings->persistent && $known !== null && !$byMajority;
+        [$votes, $causes] = $this->collectVotes($first, $byMajority ? intdiv($count, 2) + 1 : 1, $isPersistent);
         if ($votes === [] && $known === null) {
             throw new Unavailable('no Sentinel names the master: ' . implode('; ', $causes));
         }
@@ -145,7 +151,7 @@ final class Sentinels
      * @return array{array<string, non-empty-list<array{Address, int}>>, list<string>} for each master its address with
      *     the position of each Sentinel that names it, and the errors of the others
      */
-    private function collectVotes(int $first, int $needed): array
+    private function collectVotes(int $first, int $needed, bool $isPersistent): array
     {
         $sentinels = $this->settings->sentinels;
         [$votes, $causes] = [[], []];
@@ -155,7 +161,7 @@ final class Sentinels
                 continue;
             }
             try {
-                $address = $this->askOne($sentinel);
+                $address = $this->askOne($sentinel, $isPersistent);
             } catch (Unavailable | CommandFailed $failure) {
                 $causes[] = $failure->getMessage();
                 if ($failure instanceof Unavailable && $failure->isSilent) {

@@ -13,7 +13,7 @@ use SensitiveParameter;
  * @phpstan-type ServerSettings array{
  *     sentinels?: list<string>|string, master?: string, server?: string, user?: string, password?: string,
  *     sentinelUser?: string, sentinelPassword?: string, tls?: array<string, mixed>|bool, connectTimeoutS?: float,
- *     readTimeoutS?: float, addressLifetimeS?: float, pauseS?: float, failoverWaitS?: float
+ *     readTimeoutS?: float, addressLifetimeS?: float, pauseS?: float, failoverWaitS?: float, persistent?: bool
  * }
  */
 final class Settings
@@ -38,6 +38,7 @@ final class Settings
      * @param float $addressLifetimeS how long processes use the address of the master before they ask again
      * @param float $pauseS the time before the client retries a server that did not answer
      * @param float $failoverWaitS how long calls with `Client::$deadline` wait for a new master and its replicas
+     * @param bool $persistent keep the connections to the master and to a Sentinel for the next request of this process
      * @throws InvalidArgumentException a value is wrong
      */
     public function __construct(
@@ -56,6 +57,7 @@ final class Settings
         public readonly float $addressLifetimeS = 1.0,
         public readonly float $pauseS = 1.0,
         public readonly float $failoverWaitS = 7.25,
+        public readonly bool $persistent = false,
     ) {
         $listed = is_array($sentinels) ? $sentinels : explode(',', $sentinels);
         $texts = array_filter(array_map('trim', $listed), static fn (string $text): bool => $text !== '');

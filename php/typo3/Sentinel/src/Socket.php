@@ -24,6 +24,15 @@ final class Socket
     /** How often a caller that waits for a late reply is asked whether to go on. */
     private const POLL_S = 0.1;
 
+    /**
+     * A persistent stream outlives all variables, and a fatal error skips destructors. So the stream carries its own
+     * state, as its chunk size. Any other size is PHP's default for a new stream.
+     */
+    private const IN_USE = self::BUFFER_BYTES;
+    private const REUSABLE = self::BUFFER_BYTES + 1;
+
+    /** Whether an earlier owner, usually another request, has opened it and logged in. */
+    public readonly bool $isReused;
     /** @var resource */
     private $stream;
     private readonly int $process;
@@ -33,6 +42,7 @@ final class Socket
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
+     * @param Slot|null $slot makes the connection persistent
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -41,12 +51,11 @@ final class Socket
         ?array $tls,
         float $timeoutS,
         float $handshakeExtraS = self::HANDSHAKE_EXTRA_S,
+        private ?Slot $slot = null,
     ) {
         if (!function_exists('stream_socket_client')) {
             throw new Unavailable('PHP cannot connect: remove stream_socket_client from disable_functions', isPassing: false);
         }
-        $url = $address->port === 0 ? "unix://{$address->host}" : "tcp://{$address}";
-        $options = ['socket' => ['tcp_nodelay' => true], 'ssl' => ($tls ?? []) + ['peer_name' => $address->host]];
         // Only the first warning has the cause of a failed TLS handshake.
         $warnings = [];
         set_error_handler(static function (int $level, string $message) use (&$warnings): bool {
@@ -54,19 +63,21 @@ final class Socket
 
             return true;
         });
-        $start = microtime(true);
         try {
-            $stream = stream_socket_client($url, $code, $cause, $timeoutS, context: stream_context_create($options));
-            $isSilent = $stream === false && microtime(true) - $start >= $timeoutS;
-            $needsHandshake = $stream !== false && $tls !== null && $address->port !== 0;
-            if ($stream === false || ($needsHandshake && !$this->handshake($stream, $tls, $timeoutS + $handshakeExtraS))) {
-                throw new Unavailable("{$address}: " . ($cause ?: $warnings[0] ?? 'no connection'), isSilent: $isSilent);
+            while (($state = $this->connect($tls, $timeoutS)) === self::IN_USE) {
+                fclose($this->stream); // Write nothing: new bytes could complete a half-sent value.
             }
+            $this->isReused = $state === self::REUSABLE;
+            $needsHandshake = !$this->isReused && $tls !== null && $address->port !== 0;
+            if ($needsHandshake && !$this->handshake($this->stream, $tls, $timeoutS + $handshakeExtraS)) {
+                throw new Unavailable("{$address}: " . ($warnings[0] ?? 'no connection'));
+            }
+        } catch (Unavailable $failure) {
+            $this->close();
+            throw $failure;
         } finally {
             restore_error_handler();
         }
-        stream_set_chunk_size($stream, self::BUFFER_BYTES);
-        $this->stream = $stream;
         $this->process = System::processId();
     }
 
@@ -97,6 +108,7 @@ final class Socket
         if (!$this->isOpen()) {
             throw new Unavailable("{$this->address}: the connection is closed");
         }
+        stream_set_chunk_size($this->stream, self::IN_USE);
         $now = microtime(true);
         $this->busyUntil = max($this->busyUntil, $now + $largeBytes / self::BYTES_PER_S);
         $this->setTimeout($timeoutS + $this->busyUntil - $now);
@@ -135,6 +147,12 @@ final class Socket
         return $this->process === System::processId() && is_resource($this->stream) && !feof($this->stream);
     }
 
+    /** Let a later request use it, unless something is written first. All replies must have been read. */
+    public function allowReuse(): void
+    {
+        stream_set_chunk_size($this->stream, self::REUSABLE);
+    }
+
     public function closeOnExec(): void
     {
         Descriptor::closeOnExec($this->stream);
@@ -145,6 +163,33 @@ final class Socket
         if (is_resource($this->stream)) {
             fclose($this->stream);
         }
+        $this->slot = null;
+    }
+
+    /**
+     * Open the stream, or take the one in the slot. Mark it as in use, and return its former state.
+     *
+     * @param array<string, mixed>|null $tls
+     * @throws Unavailable there is no connection
+     */
+    private function connect(#[SensitiveParameter] ?array $tls, float $timeoutS): int
+    {
+        $address = $this->address;
+        $url = $address->port === 0 ? "unix://{$address->host}" : "tcp://{$address}";
+        $flags = STREAM_CLIENT_CONNECT;
+        if ($this->slot !== null) {
+            $url .= "/{$this->slot->name}";
+            $flags |= STREAM_CLIENT_PERSISTENT;
+        }
+        $options = ['socket' => ['tcp_nodelay' => true], 'ssl' => ($tls ?? []) + ['peer_name' => $address->host]];
+        $start = microtime(true);
+        $stream = stream_socket_client($url, $code, $cause, $timeoutS, $flags, stream_context_create($options));
+        if ($stream === false) {
+            throw new Unavailable("{$address}: " . ($cause ?: 'no connection'), isSilent: microtime(true) - $start >= $timeoutS);
+        }
+        $this->stream = $stream;
+
+        return stream_set_chunk_size($stream, self::IN_USE);
     }
 
     /**
