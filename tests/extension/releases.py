@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from redis_ha.optional.typo3 import extension
@@ -13,7 +14,7 @@ from tests.php.servers import ADDRESS, Server
 
 RELEASES = {
     "558b76e": ("typo3", "sentinel/src"),
-    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61", "f7bfd72a"), ("typo3",)),
+    **dict.fromkeys(("98fba64d", "15990acd", "f478fc61", "f7bfd72a", "d2b8be6b"), ("typo3",)),
 }
 """Earlier releases, with the folders of their extension below `php`."""
 
@@ -30,6 +31,14 @@ def earlier_release(site: Path, folder: Path, commit: str) -> Path:
     with pool(copy) as web:
         web.typo3("list")  # compiles the container, which is too slow for a request under load
     return copy
+
+
+def build_release(commit: str, folder: Path, packages: Path) -> None:
+    """Unpack a commit into a folder, and let its own code write the extension's package."""
+    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", commit))
+    subprocess.run(("tar", "-x", "-C", folder), input=archive, check=True)
+    code = f"import pathlib, {extension.__name__} as e; e.build(pathlib.Path('{packages}'))"
+    subprocess.run((sys.executable, "-c", code), cwd=folder, check=True)
 
 
 def printed_by(commit: str, server: Server, folder: Path) -> str:

@@ -128,6 +128,14 @@ namespace TYPO3\CMS\Core\Session\Backend\Exception {
     class SessionNotCreatedException extends \Exception
     {
     }
+
+    class SessionNotFoundException extends \Exception
+    {
+    }
+
+    class SessionNotUpdatedException extends \Exception
+    {
+    }
 }
 
 namespace TYPO3\CMS\Core\Error\Http {

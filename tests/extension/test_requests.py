@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import shutil
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -14,10 +15,12 @@ from typing import Any
 import pytest
 import redis
 
+from redis_ha.optional.typo3 import extension
+from redis_ha.optional.typo3.composer import run_composer
 from redis_ha.wait import DAY_S, wait_until
 from tests.extension.installation import Administrator, log_in
 from tests.extension.redis_set import RedisSet
-from tests.extension.releases import RELEASES, earlier_release, printed_by
+from tests.extension.releases import RELEASES, build_release, earlier_release, printed_by
 from tests.extension.web_site import Pool, made, pool
 from tests.manual.reader import blocks
 from tests.php.servers import ADDRESS, Server
@@ -77,6 +80,15 @@ def database(server: Server, number: int) -> redis.Redis:
 def keys(server: Server, number: int, pattern: str = "*") -> list[str]:
     with database(server, number) as client:
         return client.keys(pattern)
+
+
+def reuses_connection(web: Pool, server: Server) -> bool:
+    """Return whether a cached page needs no new connection."""
+    assert web.is_cached(1)
+    with server.client as client:
+        before = client.info("stats")["total_connections_received"]
+        web.story(1)
+        return client.info("stats")["total_connections_received"] == before
 
 
 def wait_for_lock(web: Pool) -> None:
@@ -378,17 +390,67 @@ def test_an_update_keeps_sessions_and_with_its_settings_pages(
         old.edit(1)
         page = made(old.story(1))
 
+    has_new_prefix = is_printed_anew and "redis-ha cache prefix" not in settings
     if is_printed_anew:
         settings = printed_by("HEAD", server, tmp_path)
     with pool(site, printed=settings) as new:
         member.base = new.user().base
         assert member.session() == ("visitor", 2)
-        assert (made(new.story(1)) == page) != is_printed_anew, "a new print has its own prefix"
+        assert (made(new.story(1)) == page) != has_new_prefix
         assert new.edit(1) in new.story(1)
-        if is_printed_anew:  # the old pool has another port, so it counts as another web server
+        if has_new_prefix:  # the old pool has another port, so it counts as another web server
             assert "hash: database 4, no prefix" in new.typo3("redis:status", status=1)
             new.act("forgetWebServers")
         new.typo3("redis:status")
+
+
+def test_an_update_reaches_a_running_php_fpm(
+    site: Path, start: Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server, packages = start(), tmp_path / "artifacts"
+    ignored = shutil.ignore_patterns("pool-*", "var")
+    copy = shutil.copytree(site, tmp_path / "site", symlinks=True, ignore=ignored)
+    project = copy / "composer.json"
+    project.write_text(project.read_text().replace(str(site / "packages"), str(packages)))
+    build_release("d2b8be6b", tmp_path, packages)
+    run_composer(copy, "remove", extension.PACKAGE)
+    run_composer(copy, "require", f"{extension.PACKAGE}:>=0.7")
+    settings = printed_by("HEAD", server, tmp_path)
+    with pool(copy, printed=settings, php=("-dopcache.revalidate_freq=0",), children=1) as web:
+        member = web.member()
+        assert not reuses_connection(web, server)
+
+        monkeypatch.setattr(extension, "__version__", "99.0.0")
+        extension.build(packages)
+        run_composer(copy, "update", extension.PACKAGE)
+        web.typo3("cache:flush")
+
+        assert reuses_connection(web, server)
+        assert member.session() == ("visitor", 2)
+
+
+def test_a_visitor_without_a_cookie_gets_the_login_form_without_redis(
+    site: Path, start: Start
+) -> None:
+    settings = on(server := start())
+    settings["servers"]["failoverWaitS"] = 0.5
+    with pool(site, settings) as web:
+        member = web.member()
+        server.stop()
+
+        assert 'type="password"' in web.user().load("members")
+        assert web.user().request("postcard")[0] == 200
+        assert Administrator(web.address).request("typo3/login")[0] == 200
+        assert member.request("members")[0] == 503
+        with pytest.raises(AssertionError, match="503"):
+            web.member()
+
+
+def test_updating_a_session_that_was_never_stored_stores_nothing(site: Path, start: Start) -> None:
+    server = start()
+    with pool(site, on(server)) as web:
+        assert web.act("updateNewSession", "answer") == "answer"
+    assert keys(server, 2, SESSIONS) == []
 
 
 def test_editors_and_visitors_stay_logged_in_after_typo3s_own_backend(

@@ -2,6 +2,7 @@
 
 import hmac
 import json
+import random
 import subprocess
 import urllib.request
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import mkdtemp
+from urllib.parse import urlencode
 
 import pytest
 import redis
@@ -16,8 +18,9 @@ import redis
 from redis_ha.nodes.pages import responds
 from redis_ha.optional.typo3 import extension
 from redis_ha.wait import wait_until
-from tests.extension.web_site import running
-from tests.php.servers import ADDRESS, TIMEOUT_S, Server, free_port
+from tests.extension.web_site import running, wait_for_fpm
+from tests.php import fastcgi
+from tests.php.servers import ADDRESS, TIMEOUT_S, Server, free_port, running_fpm
 from tests.php.typo3 import printed_settings
 
 BEGIN = f"require '{Path(__file__).with_name('stand_in.php')}'; require 'redis.php';"
@@ -51,6 +54,15 @@ class Site:
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             with opener.open(f"{url}page.php", timeout=TIMEOUT_S) as response:
                 return response.read().decode()
+
+    @contextmanager
+    def worker(self) -> Iterator[Path]:
+        """Run php-fpm with one worker, and return its socket."""
+        pool = "pm.max_children = 1\nphp_admin_value[memory_limit] = 64M"
+        (self.folder / "prepend.php").touch()
+        with running_fpm(self.folder, {}, pool, php=self.folder, has_opcache=True):
+            wait_for_fpm(self.folder / "php.log")
+            yield self.folder / "site.sock"
 
     def with_system(self, system: dict[str, object]) -> "Site":
         """Return another site with the same `redis.php`, and these settings in `SYS`."""
@@ -381,3 +393,72 @@ def test_the_sessions_of_one_user_end_in_little_memory(site: Site) -> None:
         """)
 
         assert (client.exists(own), client.dbsize()) == (0, 10_000)
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_a_new_session_can_be_updated_but_an_ended_one_cannot(site: Site) -> None:
+    new = "sessions()->noteNewId('id');"
+    update = "echo sessions()->update('id', ['ses_data' => 'text'])['ses_data'];"
+    ended = site.command(
+        f"{new} sessions()->set('id', []); sessions()->remove('id'); {update}", 255
+    )
+    assert "SessionNotUpdatedException" in ended.stdout + ended.stderr
+
+    site.server.stop()
+    assert site.command(new + update).stdout == "text"
+    missing = site.command(f"{new} sessions()->get('id');", 255)
+    assert "SessionNotFoundException" in missing.stdout + missing.stderr
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_requests_clean_a_large_session_database_in_parts(site: Site) -> None:
+    site.command("$EXEC_TIME = 1; foreach (range(1, 300) as $id) sessions()->set($id, []);")
+    (page := site.folder / "page.php").write_text(
+        f"<?php {BEGIN} sessions()->collectGarbage(9, 9);"
+    )
+    with (
+        redis.Redis(ADDRESS, site.server.port, 2, site.server.password) as client,
+        site.worker() as worker,
+    ):
+        client.mset({f"another site {number}": "{}" for number in range(50_000)})
+        fastcgi.request(worker, page)
+        assert client.info("commandstats")["cmdstat_scan"]["calls"] <= 4
+        for _ in range(80):
+            fastcgi.request(worker, page)
+        assert client.dbsize() == 50_000
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+@pytest.mark.parametrize(("local", "connections"), [("[]", 1), ("['persistent' => false]", 5)])
+def test_a_worker_keeps_its_connection_unless_that_is_turned_off(
+    site: Site, local: str, connections: int
+) -> None:
+    (site.folder / "redis.local.php").write_text(f"<?php return {local};")
+    (page := site.folder / "page.php").write_text(f"<?php {BEGIN}{STORE}{READ}")
+    with site.server.client as client, site.worker() as worker:
+        client.config_resetstat()
+        assert [fastcgi.request(worker, page).body for _ in range(5)] == ["old"] * 5
+        assert client.info("stats")["total_connections_received"] == connections
+
+
+@pytest.mark.parametrize("mode", ["sentinel"])
+def test_requests_that_die_at_random_points_cause_no_wrong_reply(site: Site) -> None:
+    names, chance, deaths = ["first", "second", "third"], random.Random(1), 0
+    site.command(f"""foreach ({names} as $name) {{
+        sessions()->set($name, ['ses_userid' => 1, 'ses_data' => $name]);
+        pages()->set($name, str_repeat($name, 500));
+    }}""")
+    with site.worker() as worker:
+        while deaths < 2000:
+            query = {
+                "folder": site.folder,
+                "name": chance.choice(names),
+                "dieAt": chance.randint(1, 50),
+                "by": chance.choice(("exit", "error")),
+                "atShutdown": chance.randint(0, 1),
+            }
+            reply = fastcgi.request(worker, Path(__file__).with_name("visit.php"), urlencode(query))
+            assert reply.body == ""
+            assert reply.status == 200 or "X-Died" in reply.headers
+            deaths += "X-Died" in reply.headers
+    assert "Uncaught" not in (site.folder / "php.log").read_text()

@@ -126,10 +126,10 @@ class Pool:
             assert response.status == 200, (self.folder / "php.log").read_text()
             return json.load(response)
 
-    def edit(self, number: int) -> str:
+    def edit(self, number: int, padding_bytes: int = 0) -> str:
         """Give a story a new text, and return that."""
         text = token_hex(8)
-        self.act("edit", STORIES + number, text)
+        self.act("edit", STORIES + number, text, padding_bytes)
         return text
 
     @contextmanager

@@ -13,7 +13,9 @@ use TYPO3\CMS\Core\Locking\Exception\LockAcquireWouldBlockException;
 use TYPO3\CMS\Core\Locking\LockFactory;
 use TYPO3\CMS\Core\Locking\LockingStrategyInterface as Lock;
 use TYPO3\CMS\Core\Session\SessionManager;
+use TYPO3\CMS\Core\Session\UserSessionManager;
 use TYPO3\CMS\Core\Utility\GeneralUtility;
+use TYPO3\CMS\Frontend\Page\CacheHashCalculator;
 
 /** What editors, jobs and extensions do in a site. A job prints a line, and goes on when it reads one. */
 final class Actions
@@ -21,8 +23,9 @@ final class Actions
     private const WEB_SERVERS = ['entry_namespace' => 'redis_sentinel_servers'];
 
     /** Change the text of a page, and flush as TYPO3's DataHandler does. */
-    public static function edit(int $page, string $text): void
+    public static function edit(int $page, string $text, int $paddingBytes = 0): void
     {
+        $text .= $paddingBytes > 0 ? ' ' . base64_encode(random_bytes($paddingBytes)) : '';
         self::database()->update('tt_content', ['bodytext' => $text], ['uid' => $page]);
         self::caches()->flushCachesInGroupByTags('pages', ["pageId_{$page}", "tt_content_{$page}"]);
     }
@@ -30,6 +33,30 @@ final class Actions
     public static function flush(): void
     {
         self::caches()->flushCachesInGroup('pages');
+    }
+
+    /** @return list<string> paths of a story that each have their own cache entry */
+    public static function variants(int $story, int $count): array
+    {
+        $hash = GeneralUtility::makeInstance(CacheHashCalculator::class)->generateForParameters(...);
+        $page = 10 + $story;
+
+        return array_map(static fn (int $n): string => "story-{$story}?n={$n}&cHash=" . $hash("id={$page}&n={$n}"), range(1, $count));
+    }
+
+    public static function pid(): int
+    {
+        return getmypid();
+    }
+
+    /** Update a session that was never stored, as a captcha does, and return the value that it then has. */
+    public static function updateNewSession(string $value): string
+    {
+        $manager = UserSessionManager::create('FE');
+        $session = $manager->createAnonymousSession();
+        $session->set('captcha', $value);
+
+        return $manager->updateSession($session)->get('captcha');
     }
 
     /** Move a page below another one, whose subpages only members may see. */

@@ -54,7 +54,7 @@ class Typo3User:
         }
         fields = {**hidden, "user": name, "pass": password}
         status, body = self.request(html.unescape(action[1]), fields)
-        assert status == 200
+        assert status == 200, status
         return visitor_of(body)
 
     def session(self) -> tuple[str, int]:
