@@ -83,7 +83,6 @@ def follow_the_page(walk: Walk, address: str, folder: Path, stack: ExitStack) ->
     assert password.read_text() != old
     assert all(results), f"{results.count(False)} of {len(results)} requests failed"
 
-    replace(walk, sections=sections).follow("2. Collect the files for the site")
     walk.follow("Update the extension")
     assert is_logged_in(user)
     walk.follow("A restored database")

@@ -17,6 +17,7 @@ from tests.unit.docs.pages import Page, page
 
 SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
 VISITORS = 2
+COLLECT, COLLECT_LINK = "2. Collect the files for the site", "(#2-collect-the-files-for-the-site)"
 KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
 """The one command of the page that ends with status 1."""
 
@@ -30,6 +31,8 @@ class Walk:
     operator: Reader
     web_server: Reader
     sections: dict[str, str] = field(default_factory=dict)
+    collecting: str = ""
+    """The step that later sections tell the operator to repeat."""
 
     @property
     def network(self) -> str:
@@ -56,6 +59,7 @@ class Walk:
             assert old in text
             text = text.replace(old, new)
         self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
+        self.collecting = self.sections[COLLECT]
         self.web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
 
     def follow(self, title: str) -> str:
@@ -64,6 +68,9 @@ class Walk:
         for block in Page(title, self.sections.pop(title)).tokens:
             if block.content.startswith("# inventories/"):
                 (self.operator.folder / block.content.split()[1]).write_text(block.content)
+            elif COLLECT_LINK in block.content:
+                self.sections[COLLECT] = self.collecting
+                self.follow(COLLECT)
             elif block.info == "toml":
                 enter_servers(self.operator, self.machines, block.content)
             elif block.info == "php":
