@@ -7,6 +7,7 @@ from redis_ha import version
 from redis_ha.cluster.judging import replication, witnesses
 from redis_ha.cluster.reading import acl, peers, redis_replies
 from redis_ha.cluster.state import (
+    HEARD_S,
     KnownServer,
     MissingPermission,
     RedisState,
@@ -204,6 +205,7 @@ def _lost_redis(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         for node in snapshot.nodes
         if entry.node == node.name
         and not (entry.is_usable or node.has_error or denials(node, snapshot))
+        and not _is_down_for_its_role(node, entry)
     ]
     if protected := ", ".join(node.name for node, _ in lost if _is_protected(node)):
         problem = f"cannot use {protected}: protected mode blocks remote connections"
@@ -214,6 +216,11 @@ def _lost_redis(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         "is denied"
     )
     return _lost_connection(sentinel, lost, no_login, no_route)
+
+
+def _is_down_for_its_role(node: RedisState, entry: KnownServer) -> bool:
+    """Return True if a Sentinel hears its master, but finds a replica, as while the guards wait."""
+    return "master" in entry.flags and node.role == "replica" and entry.unheard_s <= HEARD_S
 
 
 def _is_protected(node: RedisState) -> bool:

@@ -220,3 +220,11 @@ def test_sentinels_do_not_agree_without_a_master() -> None:
     assert not health.sentinels_agree(
         snapshot([redis_view("redis1", "down", link=None), TWO, THREE])
     )
+
+
+@pytest.mark.parametrize(("unheard_s", "is_cut"), [(0.5, False), (30, True)])
+def test_held_master_that_answers_pings_is_no_network_problem(unheard_s, is_cut) -> None:
+    seen = KnownServer("redis1", "10.0.0.1", 6379, ("s_down", "master"), unheard_s)
+    held = redis_view("redis1", follows=None, link="down")
+    state = snapshot([held, TWO, THREE], [replace(S1, master_seen=seen), S2, S3])
+    assert (("network", "redis1") in kinds(health.failures(state))) is is_cut
