@@ -25,6 +25,7 @@ from itertools import chain
 import redis
 
 from redis_ha import secrets, state
+from redis_ha.cluster.changing import wait
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
@@ -278,7 +279,7 @@ def _require_servers(environment: Environment) -> None:
     Raises:
         NotApplicable: one does not.
     """
-    if silent := silent_servers(query.read_snapshot(environment)):
+    if silent := silent_servers(wait.snapshot_after_stall(environment)):
         raise NotApplicable(f"{', '.join(silent)} must answer first; `{CMD} status` says why")
 
 

@@ -451,7 +451,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
 
 def _install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
     """Provision only the roles whose files differ, as one step of a longer change."""
-    snapshot = query.read_snapshot(run.environment)
+    snapshot = wait.snapshot_after_stall(run.environment)
     part = replace(run, roles=roles)
     master = current_master.find_master(run.environment, snapshot)
     files = for_each(part.nodes, lambda node: _read_files(part, node, master))

@@ -117,8 +117,9 @@ def apply_live_changes(
 
 
 def _settings(snapshot: Snapshot) -> dict[str, Mapping[str, str]]:
-    """Return the settings of each Redis that responds."""
-    return {server.name: server.settings for server in snapshot.nodes if not server.has_error}
+    """Return the settings of each Redis that answers, also while it loads or lacks replicas."""
+    usable = (server for server in snapshot.nodes if server.settings and not server.stays_refused)
+    return {server.name: server.settings for server in usable}
 
 
 def check_persistence(snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:

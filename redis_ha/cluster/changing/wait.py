@@ -8,7 +8,7 @@ from functools import partial
 from redis_ha import progress
 from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.judging import guards, health, processes, storage
-from redis_ha.cluster.reading import phases, query
+from redis_ha.cluster.reading import patience, phases, query
 from redis_ha.cluster.reading.client import all_sentinels, connection
 from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
@@ -191,6 +191,12 @@ def showing_loads(environment: Environment, nodes: Iterable[Node]) -> AbstractCo
                     yield from phases.of_server(node.name, client.info())
 
     return progress.showing(read)
+
+
+def snapshot_after_stall(environment: Environment) -> Snapshot:
+    """Return the state. If a server has held this command up, let the set recover first."""
+    snapshot = query.read_snapshot(environment)
+    return snapshot_after_failover(environment, snapshot) if patience.has_waited() else snapshot
 
 
 def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:

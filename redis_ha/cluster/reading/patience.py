@@ -34,7 +34,7 @@ class Silence:
         self.limit_s, self.is_overdue, self.interruptions = HUNG_S, False, 0
         self._name, self._node, self._port = name, node, port
         self._since_s: float | None = None
-        self._is_unreachable = False
+        self.has_stalled = self._is_unreachable = False
         self._lock = Lock()
 
     def keeps_waiting(self) -> bool:
@@ -43,7 +43,7 @@ class Silence:
             if self.is_overdue or not self._may_run():
                 return False
             if self._since_s is None:
-                self._since_s = now_s()
+                self._since_s, self.has_stalled = now_s(), True
                 self.interruptions += 1
                 progress.announce(f"{self._name} does not answer; waiting for it")
             silent_s = now_s() - self._since_s
@@ -114,3 +114,8 @@ def silence_of(name: str, node: Node, port: int) -> Silence | None:
 def interruptions() -> int:
     """Return a number that grows whenever a server stalls or closes a connection."""
     return sum(silence.interruptions for silence in [*_silences.values()])
+
+
+def has_waited() -> bool:
+    """Return True if this command has had to wait for a silent server."""
+    return any(silence.has_stalled for silence in [*_silences.values()])

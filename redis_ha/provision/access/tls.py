@@ -151,7 +151,7 @@ def change(run: ScriptRun, apply: Apply) -> None:
     if run.is_check:
         _show(run, phase)
         return
-    snapshot = query.read_snapshot(environment)
+    snapshot = wait.snapshot_after_stall(environment)
     if not is_interrupted(run, snapshot):
         _require_all(environment, snapshot)
     save_phase(environment.folder, phase)

@@ -177,7 +177,7 @@ def finish(run: ScriptRun) -> None:
         last = "gets the rights of an application" if phase is Phase.ADDING else "is the only user"
         run.log(f"last: `default` {last}")
         return
-    snapshot = query.read_snapshot(environment)
+    snapshot = wait.snapshot_after_stall(environment)
     failing = [server.name for server in snapshot.nodes if server.has_error]
     failing += [sentinel.name for sentinel in snapshot.sentinels if sentinel.error]
     failing += environment.dead  # their programs may still have the old logins

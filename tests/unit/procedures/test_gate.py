@@ -184,3 +184,11 @@ def test_debug_log_has_commands_waits_and_decisions_but_no_password(fake, caplog
 def test_restart_in_place_restarts_no_sentinel(fake):
     provision_in_place(fake)
     assert [event for event in fake.events if event.endswith("stop sentinel")] == []
+
+
+def test_master_without_replicas_takes_a_setting_live(fake):
+    for name in REPLICAS:
+        fake.machine(name).stop("redis")
+    change_redis(fake, maxmemory="1gb")
+    fake.provision()
+    assert "redis1" not in fake.restarts()
