@@ -231,7 +231,8 @@ def _change_servers(run: ScriptRun, phase: TlsPhase) -> None:
     for node in sorted(environment.redis_nodes, key=lambda node: node.name == master):
         run.step(node, STEP, partial(_change_redis, environment, node, phase))
     for node in environment.sentinel_nodes:
-        begun_s = now_s()
+        snapshot = query.read_snapshot(environment)  # a failover may have happened meanwhile
+        master, begun_s = current_master.find_master(environment, snapshot), now_s()
         _install(run, node, SENTINEL_ROLE, master)
         if snapshot.master == master:  # otherwise none finds a master until all have changed
             # The first Sentinel cannot reach the others until they have changed too.

@@ -266,7 +266,7 @@ class Server:
         raise Unknown(f"CLIENT {' '.join(words)}")
 
     def _clients_of(self, kind):
-        flags = {"normal": "N", "replica": "S", "pubsub": "P"}[kind]
+        flags = {"normal": "N", "replica": "S", "master": "M", "pubsub": "P"}[kind]
         return [client for client in self.clients if client.flags == flags]
 
     def _client_line(self, client):
