@@ -13,6 +13,7 @@ from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.drill.clients import EXPIRY_S
 from redis_ha.errors import CheckFailed
@@ -21,6 +22,7 @@ from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, wait_until
 
 
+@patient()
 def reset_master(environment: Environment) -> str:
     """Switch over to the preferred master without losing writes; describe the result.
 

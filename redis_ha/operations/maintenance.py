@@ -11,6 +11,7 @@ from redis_ha.cluster.changing import reachable, wait
 from redis_ha.cluster.judging import guards, health
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.maintenance import PAUSED, is_paused
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
@@ -27,6 +28,7 @@ from redis_ha.text import unknown_name
 from redis_ha.wait import wait_until
 
 
+@patient()
 def begin(environment: Environment, target: str, log: Log) -> str:
     """Move the master away from a node and exclude it from promotion, or pause failover.
 

@@ -1,7 +1,9 @@
 """The reachable part of an environment, for commands that do not need every node."""
 
-from redis_ha.cluster.changing import switchover
+from redis_ha.cluster.changing import switchover, wait
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient
+from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -38,9 +40,9 @@ def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.
     """Make another node master, leaving out the nodes with a server that does not answer.
 
     Raises:
-        CheckFailed: the master or the node `to` does not answer.
+        CheckFailed: the master or the node `to` does not answer, or a failover came first.
     """
-    snapshot = query.read_snapshot(reachable)
+    snapshot = _wait_for_both(reachable, to)
     master = snapshot.named_master()
     dead = {*reachable.dead, *(server.name for server in snapshot.nodes if server.is_down)}
     if master and master in dead:
@@ -54,6 +56,21 @@ def switch_over(reachable: Environment, to: str | None, log: Log) -> switchover.
     if others := (dead | silent) - {*reachable.dead, master, to}:
         return switchover.switch_over(_without(reachable, others, log), to, log=log)
     return switchover.switch_over(reachable, to, snapshot=snapshot, log=log)
+
+
+def _wait_for_both(reachable: Environment, to: str | None) -> Snapshot:
+    """Return the state of the set. Wait first if the master or all its successors are silent."""
+    snapshot = query.read_snapshot(reachable)
+    master = snapshot.named_master()
+    answering = {server.name for server in snapshot.nodes if not server.is_down}
+    if master in answering and (to in answering if to else len(answering) > 1):
+        return snapshot
+    with patient():
+        snapshot = wait.snapshot_after_stall(reachable)
+    if master and snapshot.master not in (master, None):
+        problem = f"was replaced by {snapshot.master} meanwhile, so nothing was changed"
+        raise CheckFailed(problem, server=master)
+    return snapshot
 
 
 def _without(environment: Environment, names: set[str], log: Log) -> Environment:

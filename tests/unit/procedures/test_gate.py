@@ -6,10 +6,10 @@ import re
 import pytest
 
 from redis_ha import progress
-from redis_ha.cluster.changing import gate, restart
+from redis_ha.cluster.changing import gate, reachable, restart
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import patience, query
-from redis_ha.errors import TimedOut, Unwritable
+from redis_ha.errors import CheckFailed, TimedOut, Unwritable
 from redis_ha.operations import lifecycle
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.world import Refused
@@ -192,3 +192,15 @@ def test_master_without_replicas_takes_a_setting_live(fake):
     change_redis(fake, maxmemory="1gb")
     fake.provision()
     assert "redis1" not in fake.restarts()
+
+
+def test_switchover_waits_for_its_target(fake):
+    stall(fake, ["redis3"], 8)
+    assert reachable.switch_over(fake.environment, "redis3", fake.log).new_master == "redis3"
+
+
+def test_switchover_does_not_undo_the_failover_that_it_has_waited_for(fake):
+    stall(fake, ["redis1"], 20)
+    with pytest.raises(CheckFailed, match=r"redis1 was replaced by redis\d meanwhile"):
+        reachable.switch_over(fake.environment, None, fake.log)
+    assert len(fake.restarts()) == 1
