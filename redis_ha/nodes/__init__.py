@@ -1,6 +1,5 @@
 """The interface to a node: commands, files and services, over SSH or on this machine."""
 
-import re
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
@@ -358,21 +357,6 @@ def read_file(node: Node, path: str) -> str | None:
         path: as on a machine.
     """
     return node.read(node.path(path))[node.path(path)]
-
-
-def list_folder(node: Node, folder: str) -> list[str]:
-    """Return the names in a folder, given by its real path; none if it does not exist.
-
-    Raises:
-        Unreachable: the node does not accept commands.
-        CommandFailed: the folder cannot be listed.
-    """
-    try:
-        return node.run("ls", folder, sudo=True).stdout.splitlines()
-    except CommandFailed as error:
-        if re.search(r"^ls: .*: No such file", error.output, re.MULTILINE):
-            return []
-        raise
 
 
 def read_from_all(nodes: Iterable[Node], path: str) -> dict[str, str]:

@@ -15,7 +15,7 @@ from pydantic import TypeAdapter, ValidationError
 from redis_ha.concurrency import for_each, for_reachable
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.files import INVENTORIES, SUFFIX
-from redis_ha.nodes import Node, identity, list_folder, read_file, release, write_file
+from redis_ha.nodes import Node, facts, identity, read_file, release, write_file
 from redis_ha.nodes.identity import Owner
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
@@ -84,7 +84,7 @@ _JSON = TypeAdapter(Registration)
 
 def read_sets(node: Node) -> dict[str, Registration]:
     """Return all sets of a machine by their instance, including the node's own."""
-    names = list_folder(node, INSTANCES)
+    names = facts.listing(node, "ls", INSTANCES)
     layouts = [*map(Layout.of, ("", *filter(INSTANCE.fullmatch, names)))]
     paths = (FILE, guard.RELEASE, *TRACES)
     texts = node.read(*(layout.path(path) for layout in layouts for path in paths))

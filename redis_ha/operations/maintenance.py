@@ -17,7 +17,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.guard.disk import MAINTENANCE
 from redis_ha.guard.view import ALL
-from redis_ha.nodes import Node, list_folder, neighbours
+from redis_ha.nodes import Node, facts, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.neighbours import Registration
 from redis_ha.places import CMD
@@ -92,7 +92,7 @@ def _step_for(environment: Environment, node: Node, neighbour: Registration) -> 
 def _in_maintenance(node: Node, layout: Layout) -> set[str]:
     """Return the addresses that a set of this machine has in maintenance, and `ALL` if paused."""
     folder = layout.path(f"{STATE}/{MAINTENANCE}")
-    return {*list_folder(node, folder)}
+    return {*facts.listing(node, "ls", folder)}
 
 
 def end(environment: Environment, target: str) -> str:

@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha import inventory
 from redis_ha.errors import CommandFailed, NotStarted, Unwritable
-from redis_ha.nodes import NodeMarks, list_folder
+from redis_ha.nodes import NodeMarks, facts
 from redis_ha.nodes.local import LocalNode
 from redis_ha.providers import Host, LocalHost
 from redis_ha.providers.supervisor import Supervisor
@@ -52,11 +52,11 @@ def test_output_is_passed_on_line_by_line(node: LocalNode) -> None:
 
 
 def test_only_a_missing_folder_counts_as_empty(node: LocalNode, folder: LocalHost) -> None:
-    assert list_folder(node, node.path("/")) == ["tmp"]
-    assert list_folder(node, node.path("/missing")) == []
+    assert facts.listing(node, "ls", node.path("/")) == ["tmp"]
+    assert facts.listing(node, "ls", node.path("/missing")) == []
     (folder.root / "loop").symlink_to("loop")
     with pytest.raises(CommandFailed):
-        list_folder(node, node.path("/loop/folder"))
+        facts.listing(node, "ls", node.path("/loop/folder"))
 
 
 def test_missing_file_is_none(node: LocalNode, folder: LocalHost) -> None:
