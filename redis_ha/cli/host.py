@@ -46,7 +46,7 @@ def stop_engine() -> None:
     _run_script("the engine", str(ENGINE_SCRIPT), "--stop")
 
 
-@task(TaskGroup.DEVELOPMENT, help={"keys": "print a table of all keys as Markdown instead"})
+@task(TaskGroup.DEVELOPMENT, help={"keys": "print all keys as Markdown tables instead"})
 @read_only()
 def schema(keys: bool = False) -> None:
     """Print the JSON Schema of inventories, for editors."""

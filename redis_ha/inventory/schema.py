@@ -1,4 +1,4 @@
-"""The JSON Schema of inventories and the table of keys in the documentation.
+"""The JSON Schema of inventories and the tables of keys in the documentation.
 
 The description of a key is the docstring below its field. Only this module parses the source code
 for it, because that takes time.
@@ -7,9 +7,9 @@ for it, because that takes time.
 import ast
 import inspect
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import groupby, pairwise
 from textwrap import dedent
 from typing import Any, Final
 
@@ -27,6 +27,8 @@ HEADS = {"inheritance": InheritanceHeader, "top level": TopLevel}
 """The classes with the keys at the top of the file."""
 NUMBER_OR_ADDRESS = ("host", "address")
 """A node needs one of these keys."""
+UNLISTED = ("redis.restart_grace_s", "proxy.check_port", "access.users.database")
+"""Keys that nobody should set: they have no effect, or are refused with an explanation."""
 
 
 def schema() -> Schema:
@@ -149,12 +151,26 @@ def inventory_keys() -> Iterator[InventoryKey]:
 
 
 def keys_as_markdown() -> str:
-    """Return all keys as a Markdown table."""
-    headings = ("key", "default", "allowed", "meaning")
-    rows = [
-        _row(f"`{key.name}`", key.default, key.allowed, key.meaning) for key in inventory_keys()
-    ]
-    return "\n".join([_row(*headings), "|---" * len(headings) + "|", *rows, ""])
+    """Return the keys as Markdown, with a section for each table of the inventory."""
+    listed = (key for key in inventory_keys() if key.name not in UNLISTED)
+    sections = []
+    for heading, keys in groupby(listed, _heading):
+        rows = ((f"`{key.name}`", key.default, key.allowed, key.meaning) for key in keys)
+        table = markdown_table(("key", "default", "allowed", "meaning"), rows)
+        sections.append(f"## {heading}\n\n{table}\n")
+    return "\n".join(sections)
+
+
+def _heading(key: InventoryKey) -> str:
+    table, dot, _ = key.name.partition(".")
+    if not dot:
+        return "Top level"
+    return f"`[[{table}]]`" if table == NODES else f"`[{table}]`"
+
+
+def markdown_table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """Return a table in Markdown."""
+    return "\n".join([_row(*headings), "|---" * len(headings) + "|", *(_row(*row) for row in rows)])
 
 
 def _row(*cells: str) -> str:

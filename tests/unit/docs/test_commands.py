@@ -1,5 +1,6 @@
 """Every command that the documentation names exists, with the options that it names."""
 
+import os
 import re
 from collections.abc import Iterator
 from functools import cache
@@ -10,6 +11,8 @@ import pytest
 
 from redis_ha.cli import namespace, program
 from redis_ha.cli.task import TaskGroup
+from redis_ha.templates import PROJECT
+from tests.unit.docs import task_reference
 from tests.unit.docs.pages import Page, page, pages
 
 COMMAND = re.compile(r"(?:\./inv|(?<!from )\binvoke)\s+([^&|]*)")
@@ -61,7 +64,7 @@ def wrong_commands(document: Page) -> Iterator[str]:
 
 
 def _wrong(words: str) -> Iterator[str]:
-    task, *rest = words.replace("[", " ").replace("]", " ").split()
+    task, *rest = words.replace(".ROLE", ".redis").replace("[", " ").replace("]", " ").split()
     if task in OF_INVOKE or PLACEHOLDER.match(task):
         return
     if rest and (joined := f"{task}.{rest[0]}") in tasks():
@@ -102,9 +105,20 @@ def test_commands_are_found_in_the_pages() -> None:
     assert {"up", "failover"} < {words.split()[0] for words in named}
 
 
-def test_command_reference_lists_every_task() -> None:
-    named = " ".join(page("docs/reference/commands.md").spans)
-    assert [name for name in namespace().task_names if not _stands_in(name, named)] == []
+def test_command_reference_has_the_current_help() -> None:
+    path = PROJECT / "docs/reference/commands.md"
+    before, _, after = re.split(r"(?<=tasks: begin -->\n)|(?=<!-- tasks: end)", path.read_text())
+    expected = f"{before}{task_reference.markdown()}\n{after}"
+    if os.environ.get("GOLDEN") == "write":
+        path.write_text(expected)
+    is_current = path.read_text() == expected  # a diff of the page would take long
+    assert is_current, "`GOLDEN=write .venv/bin/pytest tests/unit/docs/test_commands.py` renews it"
+
+
+def test_command_reference_has_every_option() -> None:
+    spans = {*page("docs/reference/commands.md").spans}
+    every_task = program.shortest(namespace()).values()
+    assert {flag.usage for task in every_task for flag in task.flags} - spans == set()
 
 
 def test_command_reference_has_the_groups_of_the_task_list() -> None:
@@ -113,7 +127,7 @@ def test_command_reference_has_the_groups_of_the_task_list() -> None:
     assert [title for title in texts if title.lower() in set(TaskGroup)] == [
         group.capitalize() for group in TaskGroup
     ]
-    for name, task in program.by_name(namespace()).items():
+    for name, task in program.shortest(namespace()).items():
         assert _stands_in(name, texts[task.group.capitalize()]), name
 
 
@@ -131,8 +145,7 @@ def test_every_record_that_a_task_prints_is_described() -> None:
 
 
 def _stands_in(task: str, text: str) -> bool:
-    short = "report" if task == "report.make" else task
-    return re.search(rf"\./inv {re.escape(short)}(?![\w.-])", text) is not None
+    return re.search(rf"\./inv {re.escape(task)}(?![\w.-])", text) is not None
 
 
 @pytest.mark.parametrize(

@@ -35,6 +35,7 @@ FILE_ENDINGS = {
     "xml",
 }
 VARIABLE = re.compile(r"\b([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)(?==|$)")
+OPTION_USAGE = re.compile(r"^--[a-z-]+ [A-Z_]+$")
 OURS = re.compile(r"\bREDIS_HA_[A-Z_]+\b")
 INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SERVER", "REDIS_HA_SESSIONS"}
 """Variables that `./inv` and its rendered files pass to other programs."""
@@ -86,7 +87,7 @@ def wrong_variables(document: Page) -> Iterator[str]:
     code = "".join(token.content for token in document.tokens if token.info == "yaml")
     own = re.findall(r"printenv (\w+)", code)
     for span in document.spans:
-        for name in VARIABLE.findall(span):
+        for name in VARIABLE.findall(OPTION_USAGE.sub("", span)):
             if name not in (*PASSWORDS, *own) and name not in sources():
                 yield f"{document.name}: nothing reads {name}"
 

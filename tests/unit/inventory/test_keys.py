@@ -39,6 +39,20 @@ def test_documented_default_lag_is_the_one_that_a_new_set_gets() -> None:
     assert row.default == f"`{new_set.redis.min_replicas_max_lag}`"
 
 
+def test_keys_are_grouped_by_table() -> None:
+    _, top, *tables = keys_as_markdown().split("## ")
+    assert "`extends`" in top
+    for heading, _, _, _, *rows in (table.strip().splitlines() for table in tables):
+        assert {row.partition(".")[0] for row in rows} == {f"| `{heading.strip('`[]')}"}
+    assert "Has no effect" not in "".join(tables)
+
+
+def test_example_of_the_page_is_an_inventory(tmp_path) -> None:
+    file = tmp_path / "example.toml"
+    file.write_text(PAGE.read_text().partition("```toml")[2].partition("```")[0])
+    assert inventory.load(str(file)).redis.maxmemory == "1gb"
+
+
 def test_bar_in_a_text_does_not_split_its_row() -> None:
     assert r"`client\|list`" in keys_as_markdown()
 
