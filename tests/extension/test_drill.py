@@ -143,8 +143,9 @@ def test_pages_and_sessions_survive_a_fault(
     site: Path, redis_set: RedisSet, fault: str, time_limit: TimeLimit, show: Show
 ) -> None:
     defaults = {"servers": redis_set.settings}
+    persistent = {"servers": redis_set.settings | {"persistent": True}}
     with (
-        pool(site, defaults, children=CHILDREN) as one,
+        pool(site, persistent, children=CHILDREN) as one,
         pool(site, defaults, children=CHILDREN, manager="dynamic") as two,
     ):
         one.act("flush")

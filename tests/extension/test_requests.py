@@ -413,10 +413,11 @@ def test_an_update_reaches_a_running_php_fpm(
     project = copy / "composer.json"
     project.write_text(project.read_text().replace(str(site / "packages"), str(packages)))
     build_release("d2b8be6b", tmp_path, packages)
-    run_composer(copy, "remove", extension.PACKAGE)
-    run_composer(copy, "require", f"{extension.PACKAGE}:>=0.7")
     settings = printed_by("HEAD", server, tmp_path)
     with pool(copy, printed=settings, php=("-dopcache.revalidate_freq=0",), children=1) as web:
+        monkeypatch.setenv("POOL", web.folder.name)  # Composer starts TYPO3 14
+        run_composer(copy, "remove", extension.PACKAGE)
+        run_composer(copy, "require", f"{extension.PACKAGE}:>=0.7")
         member = web.member()
         assert not reuses_connection(web, server)
 
