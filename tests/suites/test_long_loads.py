@@ -5,6 +5,7 @@
 
 import os
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -21,11 +22,20 @@ pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 NETWORK = 172
 KEYS = [f"large:{number}" for number in range(1000)]
 LOAD_S = wait.SETTLE_S + 10
+DELAYS = {
+    "key-load-delay": f"{LOAD_S / len(KEYS) * 1e6:.0f}",
+    "loading-process-events-interval-bytes": "1024",
+}
 SLOW = "redis1"
 """The node that loads slowly. It is the first master."""
 
 
 def set_databases(nodes):
+    """`provision` removes the delays from redis.conf, but not from a file that it includes."""
+    config = Path(nodes.environment.node(SLOW).path("/etc/redis/redis.conf"))
+    included = config.with_name("delays.conf")
+    included.write_text("".join(f"{name} {value}\n" for name, value in DELAYS.items()))
+    config.write_text(f"{config.read_text()}include {included}\n")
     path = nodes.environment.topology.path
     path.write_text(f"{path.read_text()}\n[redis]\ndatabases = 40\n")
 
@@ -95,8 +105,8 @@ def slow_down(environment):
         client.mset({key: os.urandom(2000) for key in KEYS})
         wait_until(lambda: client.wait(2, 500) == 2, what="both replicas confirm", timeout_s=60)
         data_files.write(client, node, data_files.REWRITE)
-        send(client, "CONFIG", "SET", "key-load-delay", f"{LOAD_S / len(KEYS) * 1e6:.0f}")
-        send(client, "CONFIG", "SET", "loading-process-events-interval-bytes", "1024")
+        for setting in DELAYS.items():
+            send(client, "CONFIG", "SET", *setting)
         send(client, "CONFIG", "REWRITE")
 
 
