@@ -177,9 +177,11 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         # If servers are known to have stopped, that explains why none answers.
         if found.connectivity_problem and not found.connectivity_problem.node and stops.result():
             found = replace(found, findings=health.diagnose(snapshot), connectivity_problem=None)
+        # A node's records have the file names, and show an acknowledgement at once. If they cannot
+        # be listed, its guard's alarm stays.
+        listed = {(Kind.REPLACED_DATA, data.node) for data in replaced.result()}
         findings = [
-            # The nodes' records have the file names, and show an acknowledgement at once.
-            *(finding for finding in found.findings if finding.kind != Kind.REPLACED_DATA),
+            *(finding for finding in found.findings if (finding.kind, finding.node) not in listed),
             *processes.diagnose(states),
             # systemd gives up after several crashes in a row, and the log may show no cause.
             *(_with_start_advice(stop) for stop in stops.result()),

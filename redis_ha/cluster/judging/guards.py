@@ -22,7 +22,7 @@ from redis_ha.guard.survey import REPORTS
 from redis_ha.guard.timing import recovery_s
 from redis_ha.guard.view import Report, Sentinel, ServerView, View
 from redis_ha.kinds import Kind
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.roles.guard import REPLACED
@@ -327,7 +327,7 @@ def read_replaced(environment: Environment) -> list[ReplacedData]:
 
 
 def _records(node: Node) -> list[str]:
-    return node.run("ls", node.path(REPLACED), sudo=True, check=False).stdout.splitlines()
+    return facts.listing(node, "ls", node.path(REPLACED))
 
 
 def acknowledge(environment: Environment) -> None:

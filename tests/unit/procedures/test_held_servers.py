@@ -8,12 +8,13 @@ import pytest
 from redis_ha.cluster.changing import restart
 from redis_ha.cluster.judging import guards
 from redis_ha.errors import CheckFailed, DataUnclear, NotApplicable, RedisHaError
+from redis_ha.guard.disk import ALARM
 from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import first_master, guard, uninstall
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles.guard import NOTE, OLD_NOTE, STATE
+from redis_ha.roles.guard import NOTE, OLD_NOTE, REPLACED, STATE
 from redis_ha.templates import read_source
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
@@ -275,3 +276,10 @@ def test_servers_restart_as_plain_ones_after_leave(empty):
         assert (redis.mark, redis.is_held, redis.restarted().is_held) == (None, False, False)
     fake.machine("redis3").restart("redis")
     assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_status_keeps_an_alarm_whose_records_cannot_be_listed(fake, monkeypatch):
+    fake.machine("redis2").files |= {f"{REPLACED}/old{end}": b"" for end in ("", ALARM)}
+    fake.sleep(10)
+    monkeypatch.setattr(fake.world, "accepts_command", lambda text: f"ls {REPLACED}" not in text)
+    assert "may include confirmed writes" in " ".join(fake.status()["problems"])

@@ -288,3 +288,16 @@ def test_description_for_the_vagrantfile_is_json(host: Host) -> None:
     description = json.loads(host.provider().described())
     assert description["provider"] == "libvirt"
     assert [entry["name"] for entry in description["machines"]] == NAMES
+
+
+def test_down_stops_no_machine_that_a_silent_hypervisor_has_hidden(
+    host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    provider = host.up()
+    hidden = host.files["running"].rename(host.folder / "hidden")
+    monkeypatch.setattr(
+        vagrant_host, "start_services", lambda _: hidden.rename(host.files["running"])
+    )
+    with pytest.raises(ProviderError, match="the hypervisor did not answer at first"):
+        provider.down(purge=False)
+    assert provider.is_up()
