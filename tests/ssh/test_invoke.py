@@ -10,6 +10,8 @@ from tests.unit.cli.lines import example_task, extend_tasks, status_of
 from tests.unit.nodes.doubles import SUDO
 
 INVENTORY = """
+# The stand-in for sudo is not root, and could not read an /etc/redis of this machine.
+instance = "example"
 [sentinel]
 quorum = 1
 [redis]
