@@ -35,6 +35,7 @@ def cases(name: str) -> list[nox.param]:
 
 def require_programs(session: nox.Session) -> None:
     """Skip a session that cannot run here. In CI that is an error if the command names it."""
+    hide_debug_messages()
     if reason := run_named(session.name).blocker():
         is_named = session.name in (_nox_options().sessions or ())
         (session.error if is_named and os.environ.get("CI") == "true" else session.skip)(reason)
