@@ -225,7 +225,7 @@ def _prepare_next(
         save(environment, stop, intent, log)
         if _stops_master(stop, before) and _move_master(environment, intent, log, stop, way_out):
             continue
-        now = _wait_until_spare(environment, intent, stop)
+        now = _wait_until_spare(environment, intent, log, stop)
         if spare.master_of(now) == spare.master_of(before):
             return stop, now
     raise CheckFailed(
@@ -279,6 +279,7 @@ def _move_master(
     except RedisHaError as error:
         if intent is Intent.REPAIR:
             log(f"{stop.name} restarts without a switchover: {error.diagnosis.statement}")
+            save(environment, stop, Intent.REPAIR_IN_PLACE, log)
             return False
         kind = CheckFailed if isinstance(error, CheckFailed) else RedisHaError  # its exit status
         problem = f"stopped before {stop.name}: the switchover failed: {error}"
@@ -286,7 +287,7 @@ def _move_master(
     return True
 
 
-def _wait_until_spare(environment: Environment, intent: Intent, stop: Stop) -> Snapshot:
+def _wait_until_spare(environment: Environment, intent: Intent, log: Log, stop: Stop) -> Snapshot:
     """Wait until the master accepts writes without these servers."""
     snapshot = query.read_snapshot(environment, requires_password=False)
     is_spare = partial(spare.is_spare, environment, stop.name)
@@ -295,6 +296,7 @@ def _wait_until_spare(environment: Environment, intent: Intent, stop: Stop) -> S
         return snapshot
     if intent is not Intent.ROLLING:  # such a command would start stopped replicas only afterwards
         for name in (server.name for server in snapshot.nodes if server.is_down):
+            log(f"starting {name}, so that the master keeps a replica while {stop.name} restarts")
             environment.node(name).units.start(REDIS)
     goal = f"the master has enough replicas without {stop.name}, which keeps running until then"
     return wait.require(environment, is_spare, goal, requires_password=False)

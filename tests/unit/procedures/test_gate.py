@@ -6,7 +6,7 @@ import re
 import pytest
 
 from redis_ha import progress
-from redis_ha.cluster.changing import gate, reachable, restart
+from redis_ha.cluster.changing import data_files, gate, reachable, restart
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import patience, query
 from redis_ha.errors import CheckFailed, TimedOut, Unwritable
@@ -153,6 +153,21 @@ def test_repair_starts_a_stopped_replica_before_it_stops_the_other(fake):
     fake.machine("redis3").stop("redis")
     restart_redis2(fake, Intent.REPAIR)
     assert fake.events.index("redis3 start redis") < fake.events.index("redis2 stop redis")
+    assert any(line.startswith("starting redis3, ") for line in fake.lines)
+
+
+def test_repair_without_a_switchover_saves_a_master_that_has_no_data_files(empty):
+    fake = sets.adopted(empty)
+    fake.master.set("save", "")
+    for name in REPLICAS:
+        fake.machine(name).stop("redis")
+    stops, save_points = [Stop(fake.environment.node("redis1"), ["redis"])], []
+
+    def work(*_):
+        save_points.append(fake.master.settings["save"])
+
+    gate.one_by_one(fake.environment, Intent.REPAIR, fake.log, stops, work)
+    assert save_points == [data_files.SAVE_POINT]
 
 
 def test_rolling_change_continues_if_writes_need_every_replica(fake):
