@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import restart, wait
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.errors import RedisHaError
 from redis_ha.wait import now_s, ticks, wait_until
@@ -66,6 +66,13 @@ def test_limit_follows_maxmemory_until_an_operator_sets_it(nodes):
         apply(nodes, "8gb", new)
         assert hard_limits_mib() == {3072}
     assert [server.info["run_id"] for server in servers(nodes)] == before
+
+
+def test_restart_reports_only_an_operators_limit_as_saved(nodes):
+    ask(nodes, "redis2", "CONFIG", "SET", LIMITS, "pubsub 64mb 16mb 60")
+    lines = []
+    restart.restart_rolling(nodes.environment, lines.append)
+    assert [line.split(":")[0] for line in lines if LIMITS in line] == ["redis2"]
 
 
 def test_sync_of_two_minutes_finishes_under_writes(nodes):

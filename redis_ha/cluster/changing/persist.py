@@ -390,15 +390,17 @@ def _added_names(server: ServerConfig) -> Iterator[str]:
     """Restore the lines that a rewrite has dropped; yield the names that it has added."""
     after = restore_unread_lines(server.node, server.path, server.file)
     yield from acl.rewrite_users(server.file.text, after.splitlines())
-    new = config_file.parse_config(after).keys() - server.file.settings.keys()
-    yield from sorted({key[0] for key in new if not _is_automatic(key)})
+    settings = config_file.parse_config(after)
+    new = settings.keys() - server.file.settings.keys()
+    yield from sorted({key[0] for key in new if not _is_automatic(key, settings[key])})
 
 
-def _is_automatic(key: Key) -> bool:
+def _is_automatic(key: Key, values: config_file.Values) -> bool:
     """Return True for a setting that every rewrite adds, or a user, which is listed separately."""
     return (
         key in config_file.WRITTEN | config_file.SOMETIMES
         or key[:2] in config_file.LEARNED
+        or (key[:1] == config_file.LIMITS and values[-1] == config_file.LIMIT_DEFAULTS.get(key[1]))
         or key[0] in (config_file.USER, data_files.APPEND_ONLY, *PLACED)
     )
 
