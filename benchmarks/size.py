@@ -133,7 +133,7 @@ def crash(environment: Environment) -> None:
 
 
 def settle(environment: Environment) -> None:
-    """Wait until the previous step has no more effect."""
+    """Wait until the servers have recovered from the previous step."""
     wait.wait_settled(environment)
     wait.require(environment, lambda snapshot: not [*phases.of_set(snapshot)], "idle servers")
 

@@ -28,7 +28,7 @@ HEADS = {"inheritance": InheritanceHeader, "top level": TopLevel}
 NUMBER_OR_ADDRESS = ("host", "address")
 """A node needs one of these keys."""
 UNLISTED = ("redis.restart_grace_s", "proxy.check_port", "access.users.database")
-"""Keys that nobody should set: they have no effect, or are refused with an explanation."""
+"""Keys that the manual omits: they have no effect, or are refused with an explanation."""
 
 
 def schema() -> Schema:

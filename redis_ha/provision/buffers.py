@@ -77,7 +77,7 @@ def memory_needed(maxmemory: int) -> int:
 
 
 def largest_maxmemory(settings: Redis, memory: int) -> int:
-    """Return the largest `maxmemory` with which a server needs no more than this memory."""
+    """Return the largest `maxmemory` with which a server fits into this memory."""
     hard = (chosen_limit(settings) or ("0",))[0]
     if hard.isdecimal() and int(hard):
         return (memory - int(hard)) // REWRITE_FACTOR

@@ -137,7 +137,7 @@ def require(
     """Like `wait_for`, but fail if the state does not come.
 
     Raises:
-        TimedOut: the servers made no more progress; the message has the last problems.
+        TimedOut: the servers stopped making progress; the message has the last problems.
     """
     deadline = Deadline(SETTLE_S)
     read = _reader(environment, None, requires_password=requires_password)
