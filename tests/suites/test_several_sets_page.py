@@ -64,8 +64,7 @@ def walk(machines, site, address):
     ):
         walk = Walk(machines, site, operator, web_server)
         walk.begin(address, site.folder.parent, "docs/several-sets.md")
-        operator.follow(Step("./inv init --production"))
-        operator.follow(Step("export INVOKE_INVENTORY=production INVOKE_PROVIDER=hosts"))
+        walk.init_inventory()
         tables = TABLES.format(network=walk.network, address=machines.addresses[JUMP])
         enter_servers(operator, machines, tables)
         shutil.copytree(checkout / ".state/production/hosts", checkout / ".state/cache/hosts")

@@ -58,8 +58,11 @@ def second_site(walk: Walk, sections: dict[str, str], folder: Path) -> Iterator[
 
 def follow_the_page(walk: Walk, address: str, folder: Path, stack: ExitStack) -> None:
     sections = dict(walk.sections)
-    for title in ("1. Install Redis", "2. Collect the files for the site", "3. Connect the site"):
-        walk.follow(title)
+    walk.init_inventory()
+    walk.follow("1. Install Redis")
+    walk.operator.follow(Step("./inv up"))
+    walk.follow("2. Collect the files for the site")
+    walk.follow("3. Connect the site")
     user = Administrator(address)
     log_in(user)
     schedule_the_cleanup(walk, folder / "crontab")

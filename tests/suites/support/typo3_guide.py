@@ -2,6 +2,7 @@
 
 import ipaddress
 import json
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -18,6 +19,7 @@ from tests.unit.docs.pages import Page, page
 SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.*';\n"
 VISITORS = 2
 COLLECT, COLLECT_LINK = "2. Collect the files for the site", "(#2-collect-the-files-for-the-site)"
+INSTALL_LINK, FOLDER = "[install the passwords]", re.compile(r"folder=[^\s`]+")
 KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
 """The one command of the page that ends with status 1."""
 
@@ -33,6 +35,8 @@ class Walk:
     sections: dict[str, str] = field(default_factory=dict)
     collecting: str = ""
     """The step that later sections tell the operator to repeat."""
+    installing: str = ""
+    """The same for the commands that install the passwords."""
 
     @property
     def network(self) -> str:
@@ -60,7 +64,13 @@ class Walk:
             text = text.replace(old, new)
         self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
         self.collecting = self.sections[COLLECT]
+        self.installing = next(block for block in text.split("```") if "$ folder=" in block)
         self.web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
+
+    def init_inventory(self) -> None:
+        """Write and select the inventory, as the page on production servers says."""
+        self.operator.follow(Step("./inv init --production"))
+        self.operator.follow(Step("export INVOKE_INVENTORY=production INVOKE_PROVIDER=hosts"))
 
     def follow(self, title: str) -> str:
         """Follow one section, and return the output of its last command."""
@@ -68,9 +78,8 @@ class Walk:
         for block in Page(title, self.sections.pop(title)).tokens:
             if block.content.startswith("# inventories/"):
                 (self.operator.folder / block.content.split()[1]).write_text(block.content)
-            elif COLLECT_LINK in block.content:
-                self.sections[COLLECT] = self.collecting
-                self.follow(COLLECT)
+            elif block.type == "inline":
+                self._follow_links(block.content)
             elif block.info == "toml":
                 enter_servers(self.operator, self.machines, block.content)
             elif block.info == "php":
@@ -81,6 +90,17 @@ class Walk:
                 for step in steps(Page("block", f"```console\n{block.content}```")):
                     output = self._type(reader, step)
         return output
+
+    def _follow_links(self, paragraph: str) -> None:
+        """Repeat the earlier steps to which a paragraph refers."""
+        if COLLECT_LINK in paragraph:
+            self.sections[COLLECT] = self.collecting
+            self.follow(COLLECT)
+        if INSTALL_LINK in paragraph:
+            folder = FOLDER.search(paragraph)
+            commands = FOLDER.sub(folder[0], self.installing) if folder else self.installing
+            for step in steps(Page("block", f"```{commands}```")):
+                self.web_server.follow(step)
 
     def _type(self, reader: Reader, step: Step) -> str:
         if step.command != KEEPS_OLD_PASSWORD:
