@@ -10,7 +10,7 @@ from redis_ha.kinds import Effect, Kind, Needs
 from redis_ha.templates import PROJECT
 
 PAGE = PROJECT / "docs/reference/findings.md"
-HEADER = "| kind | effect | meaning | `monitor` |\n|---|---|---|---|\n"
+HEADER = "| kind | meaning | `monitor` |\n|---|---|---|\n"
 LIMITS = {Needs.NOTHING: "yes", Needs.SSH: "needs SSH", Needs.SECRETS: "only without users"}
 
 
@@ -25,14 +25,18 @@ def test_unknown_kind_in_a_record_is_a_problem() -> None:
     assert finding.kind.effect is Effect.SERVICE
 
 
-def test_manual_has_the_table_of_the_code() -> None:
-    """`GOLDEN=write` updates the page."""
+def section(effect: Effect) -> str:
     rows = "".join(
-        f"| `{kind}` | {kind.effect} | {kind.meaning} | {LIMITS[kind.needs]} |\n"
+        f"| `{kind}` | {kind.meaning} | {LIMITS[kind.needs]} |\n"
         for kind in Kind
-        if kind is not Kind.OTHER
+        if kind.effect is effect and kind is not Kind.OTHER
     )
-    expected = PAGE.read_text().partition(HEADER)[0] + HEADER + rows
+    return f"\n### {effect.capitalize()}\n\n{HEADER}{rows}"
+
+
+def test_manual_has_the_tables_of_the_code() -> None:
+    """`GOLDEN=write` updates the page."""
+    expected = PAGE.read_text().partition("\n### ")[0] + "".join(map(section, Effect))
     if os.environ.get("GOLDEN") == "write":
         PAGE.write_text(expected)
     assert PAGE.read_text() == expected
