@@ -1,4 +1,9 @@
-"""Read the names of all keys of a server, and measure a sample of them."""
+"""Read the names of all keys of a server, and measure a sample of them.
+
+Measuring every key takes too much of the server's time, and one sample of all keys misses the rare
+large ones. So the keys of each purpose are sampled until their sum is known within 3 %. TYPO3's tag
+sets are all measured, because one may be larger than all others together.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,18 @@
-"""Switch the writes from the source to the set, so that the two never take writes together."""
+"""Switch the writes from the source to the set, so that the two never take writes together.
+
+1. Wait until all nodes have caught up, and have rewritten their append-only files. Until then, a
+   replica's disk has the data from before its full sync.
+2. Save the source's `min-replicas-to-write`, raise it, and check that a write is rejected.
+3. Read the source's replication ID and offset once, and wait until all nodes have reached them.
+   Expiry, eviction and pings keep moving the offset.
+4. Check the run ID, the role and the memory again. A replica ignores `maxmemory`, so its promotion
+   could evict keys.
+5. Commit to the promotion. A failure before this step lets the source accept writes again; a later
+   one never does.
+6. Remove the gates, and promote the first node. The others are held, so no write is confirmed
+   before the guards have written a mark.
+7. Start the guards, and once the replicas have joined, the Sentinels.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

@@ -1,4 +1,12 @@
-"""Docker nodes: Compose services that run systemd and sshd, and are used over SSH."""
+"""Docker nodes: Compose services that run systemd and sshd, and are used over SSH.
+
+Containers are never recreated, because Compose would replace their data too. Images are named by a
+hash of their content, so checkouts share them, and a changed one is built for the next new
+environment. The image of web nodes has their packages, which are slow to install.
+
+The checkout's path and the inventory select a subnet from a pool. A collision is reported before
+anything is created.
+"""
 
 import json
 import os

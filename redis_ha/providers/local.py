@@ -1,4 +1,9 @@
-"""Local nodes: processes on loopback addresses below supervisord, without root."""
+"""Local nodes: processes on loopback addresses below supervisord, without root.
+
+A node is a process group. It restarts when it gains or loses a process, because supervisord cannot
+change a running group. A rename restarts all nodes, because it moves their folders. A removed node
+keeps its folder. If it returns, it has its data but new Sentinels, because their IDs may be taken.
+"""
 
 import json
 import os

@@ -2,6 +2,8 @@
 
 A batch watches its keys, and then reads the history up to that moment. So its transaction fails if
 a client writes one of the keys after the decision, and the batch decides again.
+
+Only the history shows a key that was written and deleted again before the batch.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A Sentinel may also monitor other sets, even on our machines, and may know ours by a former name.
 Only address and port tell them apart.
+
+The port is that of the inventory, or the one last applied to the node. The name saved in the file
+can be out of date, so it never justifies a removal.
 """
 
 from collections.abc import Collection, Mapping

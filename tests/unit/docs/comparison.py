@@ -11,7 +11,7 @@ from tests.unit.docs.pages import CELLS
 from tests.unit.docs.reference_run import table
 
 MEASURED = Path(__file__).with_suffix(".md")
-FIGURES = ("pause", "lost", "unconfirmed", "changes")
+FIGURES = ("pause", "lost", "unconfirmed")
 KEPT = "a kept connection writes again"
 HEADLINE = {
     "`kill`": "the master crashes",

@@ -52,5 +52,5 @@ def test_new_comparison_has_one_row_for_each_fault() -> None:
     plain = verdict.Result(3.1, lost=40, is_stranded=True, changes=4)
     measured = verdict.table([verdict.Comparison("`kill`", verdict.Terms(), guarded, plain)])
     _, _, row, _, sentence = comparison.summary(measured).splitlines()
-    assert row == "| `kill` | 0.1 | 3.1 | 0 | 40 | 0.2 | 0.0 | 3 | 4 |"
+    assert row == "| `kill` | 0.1 | 3.1 | 0 | 40 | 0.2 | 0.0 |"
     assert sentence.endswith("except these: `kill` (plain).")

@@ -1,4 +1,8 @@
-"""Dumps of a TYPO3 database: find out what a file is, and convert it for MariaDB."""
+"""Dumps of a TYPO3 database: find out what a file is, and convert it for MariaDB.
+
+Only definitions change. Rows stay as they are, whatever their text looks like. The import has the
+rights of the site's account, so a dump cannot reach another database.
+"""
 
 import re
 from collections.abc import Iterable, Iterator

@@ -1,4 +1,23 @@
-"""What must hold in a simulated set. The limits come from the manual, not from the guard's code."""
+"""What must hold in a simulated set. The limits come from the manual, not from the guard's code.
+
+D is `down-after-milliseconds`, and T the recovery of a restarted server. A run fails if:
+
+- A confirmed write is lost outside the limits of the guard, or without kept files, or
+  without an alarm where the guard can decide.
+- Enough intact servers and a majority of Sentinels work, and no write is confirmed for
+  `down-after-milliseconds` + 5 s. While a quorum of Sentinels is absent, `failover-timeout` is
+  added. While a node is away, a restarted server counts only after T.
+- A master takes writes, and a Sentinel names a replica for `down-after-milliseconds` + 5 s,
+  although a working guard reaches that Sentinel and enough replicas of the master.
+- With `sentinel.handover`, a master with a working guard acknowledges a write while its successor
+  takes writes. The exception is "forced": the successor follows within `failover-timeout` of
+  `SENTINEL FAILOVER` or a reset of the Sentinels, and the master was cut off at most D + 0.5 s ago.
+- A short disturbance makes the fence drop a replica, or a master that is cut off takes writes
+  after D + 0.5 s.
+- A client that keeps its connection stays with a replica, `maxmemory` stays changed, or the
+  watchdog would kill a guard.
+- A kind of excused loss or overlap, or a false alarm, is more frequent than its limit below.
+"""
 
 from collections import Counter
 from functools import reduce
