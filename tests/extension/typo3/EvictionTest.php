@@ -71,6 +71,23 @@ final class EvictionTest extends RedisTestCase
         self::assertFalse($slow->get('page'));
     }
 
+    public function testAnUnfinishedFlushLeavesTheOtherEntriesInTheirTags(): void
+    {
+        $pages = array_map(static fn (int $number): string => "page{$number}", range(1, 3000));
+        foreach ([...$pages, 'forbidden'] as $page) {
+            $this->request()->set($page, 'old', $page === 'forbidden' ? [] : [$page], 600);
+        }
+        // The flush stops at the forbidden key. As after a kill, no other request learns of that.
+        $this->redis->run('ACL', 'SETUSER', 'site', 'resetkeys', '~*:page*', '~flushed:');
+        $this->request()->flush();
+        $this->redis->run('ACL', 'SETUSER', 'site', 'allkeys');
+        $this->generations = new Generations(new MemoryRegistry());
+
+        $this->request()->flushByTags($pages);
+
+        self::assertSame(['identData:forbidden'], $this->redis->run('KEYS', 'identData:*'));
+    }
+
     /**
      * @testWith [2000]
      *           [1000000000]

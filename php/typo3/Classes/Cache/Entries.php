@@ -128,7 +128,7 @@ final class Entries
             $hold = $this->markFlush(self::HOLD_MS);
             $this->client->run([$hold], $this->database, blockS: self::FLUSH_S);
             $master = $this->client->replication()->id;
-            foreach ($this->ownKeys() as $keys) {
+            foreach ($this->keysInFlushOrder() as $keys) {
                 $this->client->run([$hold, ['UNLINK', ...$keys]], $this->database, blockS: self::FLUSH_S);
             }
             $this->change(fn (): array => $this->markFlush(0));
@@ -386,6 +386,26 @@ final class Entries
             if ($keys !== []) {
                 yield $keys;
             }
+        }
+    }
+
+    /**
+     * The lists of tags come last, so that they still name the remaining entries if the flush is killed.
+     *
+     * @return Generator<int, non-empty-list<string>>
+     */
+    private function keysInFlushOrder(): Generator
+    {
+        $hasTags = false;
+        foreach ($this->ownKeys() as $keys) {
+            $others = array_values(array_filter($keys, static fn (string $key): bool => !str_contains($key, 'tagIdents:')));
+            $hasTags = $hasTags || $others !== $keys;
+            if ($others !== []) {
+                yield $others;
+            }
+        }
+        if ($hasTags) {
+            yield from $this->ownKeys();
         }
     }
 
