@@ -21,6 +21,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from threading import Event
 
+import redis
 from rich.console import Console
 from rich.table import Table
 
@@ -174,7 +175,11 @@ def longest_pause_s(environment: Environment, is_done: Event) -> float:
     """Write to whichever node accepts it; return the longest time without a confirmed write."""
     times_s, nodes = [now_s()], cycle(environment.redis_nodes)
     while not is_done.wait(WRITE_S):
-        with suppress(RedisHaError), redis_client(environment, next(nodes), name=None) as client:
+        with (
+            suppress(RedisHaError),
+            redis_client(environment, next(nodes), name=None) as client,
+            suppress(redis.RedisError),  # `redis_client` would spend 0.4 s on finding the cause
+        ):
             while not is_done.is_set():
                 if client.incr("writes") and client.wait(1, 100):
                     times_s.append(now_s())
