@@ -16,12 +16,13 @@ from typing import Any
 
 import pytest
 
-from redis_ha import state
+from redis_ha import ports, state
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import docker_image, ssh_keys
 from redis_ha.templates import PROJECT
+from redis_ha.wait import wait_until
 from tests.contract import places
 from tests.contract.inv import Inv
 from tests.manual.reader import Reader
@@ -100,6 +101,12 @@ def ipv6(environment: Environment) -> Iterator[dict[str, str]]:
                 address = f"{prefix}{node.spec.host}"
                 target = container(environment, node)
                 assert docker("network", "connect", "--ip6", address, network, target)
+            # Linux uses the bridge's address only after it has checked for duplicates.
+            wait_until(
+                lambda: ports.own_address(address) == f"{prefix}1",
+                what="this machine has its address in the IPv6 network",
+                timeout_s=30,
+            )
         yield {
             node.name: f"{prefix}{node.spec.host}" if created else node.address for node in nodes
         }
