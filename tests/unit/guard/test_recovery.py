@@ -102,6 +102,26 @@ def test_wait_lasts_as_long_as_the_last_load(start, loading_s):
     assert loading_s < bench.pause_s() < loading_s + 1
 
 
+@pytest.mark.parametrize("size", [3, 5])
+def test_master_that_returns_last_is_not_replaced_while_sentinels_reconnect(start, size):
+    bench = start(size=size)
+    master, *replicas = bench.nodes
+    bench.run_until(lambda: not any(node.redis.is_rewriting for node in bench.nodes))
+    faults.crash_all(master)
+    for node in replicas:
+        node.start_redis()
+        bench.run(0.03)  # their guards then survey the set at different times
+    bench.run(6)
+    for node in bench.nodes:  # a real Sentinel tries to connect only once in each ping period
+        watched = node.sentinel.servers[master]
+        watched.is_blocked = True
+        bench.clock.after(1, setattr, watched, "is_blocked", False)
+    master.start_redis()
+    bench.run(3)
+    assert bench.world.masters == [master]
+    assert not any(bench.sent(node, "^taking over") for node in replicas)
+
+
 def test_server_that_keeps_failing_to_load_does_not_prolong_the_wait(start):
     bench = start()
     third = start_two(bench)

@@ -415,6 +415,7 @@ def crashed(running, **changes):
         Step.WAIT,
     ),
     ("only guards reach the master", successor(C, master(), sentinels=DOWN), Step.TAKE_OVER),
+    ("but it has just restarted", successor(C, master(has_just_started=True)), Step.JOIN),
     ("the named one is older", successor(started("a", OLD), sentinels=naming("a")), Step.TAKE_OVER),
     ("and this one has started", view(started("b"), started("a", OLD)), Step.TAKE_OVER),
     (
