@@ -38,11 +38,13 @@ FIRST = "redis1"
 AWAY_S, WATCH_S = 30, 6
 CASES = {"plain": ("plain", 0), "tls": ("tls", 0), "slow-tls": ("tls", 0.02)}
 """The access of each case, and the time that its network adds to a round trip."""
+WITH_OLD_REDIS_PY = ("redis-py", "RQ", "Django")
+"""The manual requires a newer version for Celery."""
 APPLICATIONS = [
     application
     for way in (PROXY, DIRECT, OLD)
     for application in (*applications.programs(way), *applications.frameworks(way))
-    if way != OLD or application.client.startswith(applications.PYTHON)
+    if way != OLD or application.library in WITH_OLD_REDIS_PY
 ]
 
 
