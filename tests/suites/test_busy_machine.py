@@ -22,6 +22,8 @@ from tests.suites.support.partitions import Network, separate_machines
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600), pytest.mark.needs("a root process")]
 
 OUTAGE_S, ROUND_S, WRITE_S = 1.2, 5, 0.02
+OLD_LINK_S = 15
+"""Sentinel replaces a silent link only if it is this old."""
 BUSY = """
 [program:busy]
 command = sha256sum /dev/zero
@@ -84,6 +86,12 @@ def test_short_outage_rarely_causes_an_error(with_tls, per_core, share, rounds, 
     summary = request.config.stash.setdefault(SUMMARY, [])
     summary.append(f"{request.node.name}: errors in {len(errors)} of {rounds} outages")
     assert len(errors) <= share * rounds, errors
+
+
+def test_promised_outage_causes_no_error_when_sentinels_reconnect(with_tls, rounds):
+    for _ in range(rounds):
+        pause_until(now_s() + OLD_LINK_S)
+        assert error_in_outage(*with_tls, outage_s=SHIPPED.down_after_s / 2) == ""
 
 
 def test_long_outage_stops_the_master(with_tls):
