@@ -1,8 +1,8 @@
 """The interface that users rely on: tests compare it with `released.json`.
 
-`python -m tests.released` wrote that file for release 0.8.0 (d2b8be6b), which has all of f7bfd72a,
-f478fc61, 15990acd, 07adac83, 98fba64d, 558b76e and b455d34. Everything in it must remain; additions
-are fine. Write it again only for a release.
+`python -m tests.released` wrote that file for release 0.9.0 (cbc22b4a), which has all of the
+earlier releases. Everything in it must remain; additions are fine. Write it again only for a
+release.
 
 "names for roles" has what the console's modules used in these releases, the imports that the manual
 lists, and the attributes of the objects that roles receive and return. Add to it by hand.

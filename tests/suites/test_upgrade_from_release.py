@@ -43,6 +43,7 @@ RELEASES = (
     "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
     "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
     "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
+    "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
 )
 OLD_FILES = (
     OLD_NOTE,

@@ -13,6 +13,7 @@ RELEASES = {
     "0.6.0": "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
     "0.7.0": "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
     "0.8.0": "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
+    "0.9.0": "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
 }
 
 
