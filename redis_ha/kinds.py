@@ -177,6 +177,7 @@ class Kind(StrEnum):
     LAYOUT = "layout", WARNING, "the inventory never allows a failover"
     OUTGROWN = "outgrown", WARNING, "the quorum or `min_replicas_to_write` is too low for the nodes"
     MAINTENANCE = "maintenance", WARNING, "a node is in maintenance, or the failover is paused"
+    MAINTENANCE_OVERDUE = "maintenance_overdue", WARNING, "a maintenance has lasted over four hours"
     EXCLUDED = "excluded", WARNING, "an operator has set the priority of a replica to 0"
     CHAINED_REPLICA = "chained_replica", WARNING, "a replica has a replica"
     RENAMED_COMMAND = (
@@ -195,6 +196,7 @@ class Kind(StrEnum):
         WARNING,
         "a data disk is 95 % full, or too full for a rewrite or a full sync",
     )
+    LOW_MEMORY = "low_memory", WARNING, "keys that cannot be evicted are close to `maxmemory`"
     MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
     UNDO_FILES = "undo_files", WARNING, "a node keeps append-only files for an unfinished undo"
     CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate or the CA expires within 30 days"
