@@ -9,7 +9,7 @@ from typing import Any
 
 import redis
 
-from redis_ha.cluster.changing import switchover, wait
+from redis_ha.cluster.changing import hung, switchover, wait
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
@@ -33,6 +33,7 @@ def reset_master(environment: Environment) -> str:
     environment.require_up()
     snapshot = query.read_snapshot(environment)
     if failures := health.failures(snapshot):
+        failures += hung.known(environment)
         raise CheckFailed("the set is not healthy", details=[*map(str, failures)])
     preferred = environment.topology.first_master.name
     if snapshot.master == preferred:

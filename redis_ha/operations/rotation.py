@@ -25,7 +25,7 @@ from itertools import chain
 import redis
 
 from redis_ha import secrets, state
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import hung, wait
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
@@ -116,6 +116,7 @@ def rotate(
     return _rotate(environment, only, on_step, log, finish=finish)
 
 
+@patient()
 def revoke(environment: Environment, only: str, on_step: OnStep, log: Log) -> Rotation:
     """Replace every valid password, even if clients still use it. See `rotate` for the errors."""
     _check_request(environment, only)
@@ -280,7 +281,9 @@ def _require_servers(environment: Environment) -> None:
         NotApplicable: one does not.
     """
     if silent := silent_servers(wait.snapshot_after_stall(environment)):
-        raise NotApplicable(f"{', '.join(silent)} must answer first; `{CMD} status` says why")
+        hung.require_none(environment)
+        fix = f"`{CMD} status` says why, and `{CMD} up` starts a stopped server"
+        raise NotApplicable(f"{', '.join(silent)} must answer first", fix=fix)
 
 
 class _Trial:

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from redis_ha.cluster.changing import gate, periods, persist, restart, wait
+from redis_ha.cluster.changing import gate, hung, periods, persist, restart, wait
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.cluster.judging import health, processes, spare
@@ -105,7 +105,11 @@ def provision(
     )
     rollout.announce_restarts(run)
     with patient(is_on=run.has_servers and not run.is_check):
+        if run.has_servers and not run.is_check and environment.next_tls != environment.tls.phase:
+            hung.require_none(run.environment)
         snapshot = _apply(run, snapshot)
+        for server in hung.known(run.environment):
+            log(f"warning: {server}")
     _record(run)
     return snapshot
 
@@ -375,6 +379,8 @@ def _changed_state(run: ScriptRun, change: CheckedChange) -> Snapshot | None:
     if run.is_check or not (tasks := rollout.restarting_tasks(run, change.files, master)):
         return None
     had_hung = rollout.restart_hung(run, tasks, master)
+    # Working servers can only take turns once the others are back.
+    had_hung |= restart.restart_overdue(run.environment, run.environment.server_nodes, run.log)
     if not had_hung and (change.choice.is_selected or not before.masters):
         return None
     now = wait.wait_for(run.environment, spare.is_calm, wait.FAILOVER_END_S)
@@ -475,6 +481,8 @@ def provision_required(run: ScriptRun) -> Snapshot:
         TimedOut: all servers are running, but the set is not healthy.
     """
     snapshot = _apply(_start_run(run), changes_tls=False)  # `provision_optional` does that
+    if restart.restart_overdue(run.environment, run.environment.server_nodes, run.log):
+        snapshot = _apply(_start_run(run), changes_tls=False)
     snapshot = wait_healthy(run.environment, snapshot=snapshot)
     return restart.reset_sentinels(run.environment, snapshot, run.log)
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from redis_ha.cluster.changing import gate, restart
+from redis_ha.cluster.changing import gate, hung, restart
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient
@@ -121,9 +121,11 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
             were not changed.
     """
     if not todo:
+        for server in hung.find(environment):
+            log(f"warning: {server}")
         return
     nodes = [environment.nodes[name] for name in todo]
-    restart.restart_hung(environment, nodes, log)
+    restart.restart_hung(environment, environment.server_nodes, log)
     snapshot = query.read_snapshot(environment)
     down = {name for name, _ in snapshot.silent}
     broken = [node for node in nodes if node.name in down]

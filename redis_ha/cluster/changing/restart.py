@@ -95,11 +95,17 @@ def restart_rolling(environment: Environment, log: Log) -> None:
 def restart_hung(environment: Environment, nodes: Collection[Node], log: Log) -> None:
     """Wait for silent servers, and restart the hung ones of these nodes, one at a time."""
     query.read_snapshot(environment, requires_password=False)
+    restart_overdue(environment, nodes, log)
+
+
+def restart_overdue(environment: Environment, nodes: Collection[Node], log: Log) -> bool:
+    """Restart the servers that this command has already given up on; return True for any."""
     hung = (server for server in gate.overdue(environment) if server.node in nodes)
     stops = [Stop(server.node, [server.process.name]) for server in hung]
     gate.one_by_one(
         environment, Intent.REPAIR, log, stops, lambda stop, _: _restart(environment, stop, log)
     )
+    return bool(stops)
 
 
 def _restart(environment: Environment, stop: Stop, log: Log) -> None:

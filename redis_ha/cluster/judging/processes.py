@@ -9,6 +9,7 @@ from typing import Any
 from redis_ha import roles, version
 from redis_ha.cluster.judging import replication
 from redis_ha.cluster.judging.health import refuses_login
+from redis_ha.cluster.reading import liveness
 from redis_ha.cluster.reading.client import Server, all_servers
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each, run_each
@@ -213,15 +214,19 @@ def upgrade_hint(environment: Environment) -> str:
 
 
 def diagnose_stops(environment: Environment, snapshot: Snapshot) -> list[Diagnosis]:
-    """Return why servers are not running, and why replication links are down.
+    """Return why servers do not answer, and why replication links are down.
 
-    The result leaves out servers that run but do not answer, and nodes that cannot run commands.
+    The result leaves out servers that answer on their own node, and unreachable nodes.
     """
 
     def stop_reason(server: Server) -> Diagnosis | None:
-        node = server.node
-        name = next(process.name for process in node.servers if process.port == server.port)
-        return None if node.units.is_active(name) else replace(node.why_down(name), kind=Kind.START)
+        node, name = server.node, server.process.name
+        if not node.units.is_active(name):
+            return replace(node.why_down(name), kind=Kind.START)
+        if not liveness.is_silent(server):
+            return None
+        problem = "is running, but does not answer on its own node either"
+        return Diagnosis(problem, server.name, node.name, liveness.RESTARTS_HUNG, Kind.DOWN)
 
     silent = [
         server

@@ -6,10 +6,11 @@ from redis_ha.cluster.reading.client import Server
 from redis_ha.cluster.reading.patience import is_stopped
 from redis_ha.errors import Unreachable
 from redis_ha.nodes.environment import Environment
-from redis_ha.places import PROJECT
+from redis_ha.places import CMD, PROJECT
 
 SCRIPT = "provision/redis/ping.sh"
 SCRIPT_S = 60
+RESTARTS_HUNG = f"`{CMD} restart --rolling` restarts hung servers first"
 
 
 class Liveness(StrEnum):
@@ -41,6 +42,11 @@ def examine(environment: Environment, server: Server) -> Liveness:
     if reaction == "refused" or not (tls.is_changing or tls.is_used == (reaction == "tls")):
         return Liveness.MISCONFIGURED
     return Liveness.CUT_OFF
+
+
+def is_silent(server: Server) -> bool:
+    """Return True if a server does not react even to a connection from its own node."""
+    return _ping_from_own_node(server) == "silent"
 
 
 def _ping_from_own_node(server: Server) -> str:

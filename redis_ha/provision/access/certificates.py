@@ -9,14 +9,17 @@ from functools import partial
 
 import redis
 
-from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing import gate, hung, wait
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.certificates import served_certificates
-from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.reading.client import Server, redis_client, send
 from redis_ha.cluster.reading.config_file import has_tls
+from redis_ha.cluster.reading.liveness import Liveness
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import NoAnswer, RedisHaError
 from redis_ha.inventory.access import ON_NODES, Access
+from redis_ha.kinds import Kind
 from redis_ha.nodes import Node, identity, read_from_all
 from redis_ha.nodes.certificates import Store, join_authorities, require_not_older
 from redis_ha.nodes.environment import Environment
@@ -43,6 +46,8 @@ PAIR = File("", NODE_CERTIFICATE, mode=0o640, group=ACCOUNT, then=Then.RESTART)
 NEW_CA = "a new CA"
 REACHABLE_FLAGS = ("master",)
 """The flags that a Sentinel shows for a master that it can reach."""
+REJECTED = (Kind.CERTIFICATE, Kind.UNTRUSTED)
+"""The problems of a certificate that the other servers reject as well."""
 
 
 def store_of(environment: Environment) -> Store:
@@ -136,8 +141,15 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     environment = run.environment
     tasks = for_each(nodes, lambda node: _task(node, store, only_ca=only_ca)).values()
     restarting = [task for task in tasks if task.changed_files and task.processes]
-    if restarting and any(entry.problem for entry in served_certificates(environment)):
+    is_changing = any(task.changed_files and environment.node(task.node).servers for task in tasks)
+    if is_changing and not run.is_check:
+        hung.require_none(environment)
+    served = served_certificates(environment) if restarting else []
+    problems = [entry.diagnosis.kind for entry in served if entry.diagnosis]
+    if any(kind in REJECTED for kind in problems):
         restarting = []
+    # Beside stopped servers, a Sentinel may have no master or no quorum to return to.
+    before = query.read_snapshot(environment) if restarting and problems else None
     stages = [tuple(task for task in tasks if task not in restarting)]
     for stage in filter(None, [*stages, *((task,) for task in restarting)]):
         run.configure(Stage(stage))
@@ -146,7 +158,7 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
         for task in stage:
             node = environment.nodes[task.node]
             reload(environment, node)
-            if task in restarting and node.servers:
+            if task in restarting and node.servers and (not before or _are_ready(node, before)):
                 wait_for_sentinels(environment, node)
 
 
@@ -181,6 +193,8 @@ def _file(
 def reload(environment: Environment, node: Node) -> None:
     """Make a running Redis with TLS reload its certificate. Connections stay open.
 
+    A hung Redis is skipped: it reads the files when it restarts.
+
     Raises:
         RedisHaError: Redis rejects the files, and keeps using the old ones.
     """
@@ -192,6 +206,13 @@ def reload(environment: Environment, node: Node) -> None:
     has_port = str(environment.redis_port(node)) in identity.PORT_LINE.findall(text)
     if not (has_tls(text) and has_port and node.units.is_active(REDIS)):
         return
+    server = Server(node, REDIS, environment.redis_port(node))
+    state = gate.ask(environment, server, partial(_set_files, environment, node))
+    if state not in (None, Liveness.HUNG, Liveness.STOPPED):
+        raise NoAnswer(f"{state}, so it has not reloaded its certificate", server=node.name)
+
+
+def _set_files(environment: Environment, node: Node) -> None:
     pair, trusted = node.path(NODE_CERTIFICATE), node.path(NODE_CA)
     with redis_client(environment, node) as client:
         try:
@@ -208,18 +229,19 @@ def wait_for_sentinels(environment: Environment, node: Node, *, needs_quorum: bo
     Raises:
         RedisHaError: they do not in time; the other nodes are unchanged.
     """
-
-    def are_ready(snapshot: Snapshot) -> bool:
-        return all(
-            (sentinel.quorum_ok or not needs_quorum)
-            and sentinel.master_seen
-            and sentinel.master_seen.flags == REACHABLE_FLAGS
-            for sentinel in snapshot.sentinels
-            if sentinel.node == node.name
-        )
-
+    are_ready = partial(_are_ready, node, needs_quorum=needs_quorum)
     if not are_ready(wait.wait_for(environment, are_ready)):
         raise RedisHaError(
             f"the Sentinel on {node.name} cannot reach the others after its restart; "
             f"check its log with `{CMD} logs.sentinel`"
         )
+
+
+def _are_ready(node: Node, snapshot: Snapshot, *, needs_quorum: bool = True) -> bool:
+    return all(
+        (sentinel.quorum_ok or not needs_quorum)
+        and sentinel.master_seen
+        and sentinel.master_seen.flags == REACHABLE_FLAGS
+        for sentinel in snapshot.sentinels
+        if sentinel.node == node.name
+    )
