@@ -3,6 +3,7 @@
 If a renewal is interrupted, the next run resumes it.
 """
 
+from redis_ha.cluster.changing import hung
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient
 from redis_ha.errors import CheckFailed
@@ -28,6 +29,7 @@ def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
     environment = environment.accepting_expired()
     identity.require_own(environment)
     store = certificates.store_of(environment)
+    hung.require_none(environment)
     certificates.follow_nodes(environment, store)
     store.renew(environment.server_nodes)
     _install(environment, on_step, log)
@@ -52,6 +54,7 @@ def replace_authority(
     identity.join(environment)
     team.require_agreement(environment, log)
     application_servers.require_no_lockout(environment, certificates.NEW_CA)
+    hung.require_none(environment)
     store.prepare_authority()
     _install(environment, on_step, log)
     log("every node trusts the old and the new CA")
