@@ -13,9 +13,9 @@ setup() {
 	echo "server==1" >"$checkout/requirements/server.txt"
 	# If the file `pip` exists, installing the server fails with its text
 	stub python-of-test 'case "$*" in
-		*"-m venv"*) mkdir -p "${!#}/bin" && cp "$0" "${!#}/bin/python" ;;
+		*"-m venv"*) mkdir -p "${!#}/bin" && cp --remove-destination "$0" "${!#}/bin/python" ;;
 		*"-m pip"*server.txt*) [ ! -e "${0%/.venv*}/pip" ] || { cat "${0%/.venv*}/pip"; exit 1; } ;;
-		*"-m pip"*) sleep "${PIP_S:-0}" ;;
+		*"-m pip"*) [ "${PIP_USER:-0}${PIP_TARGET-}" = 0 ] && sleep "${PIP_S:-0}" ;;
 		*sysconfig*) echo "${0%/bin/*}" ;;
 		*redis_ha.cli.program*) echo ran ;;
 	esac'
@@ -69,5 +69,23 @@ setup() {
 		[ "$status" -eq 2 ]
 		[[ ${lines[-1]} == "inv: cannot install the requirements, see "*": ERROR: "* ]]
 		[ ! -e "$checkout/.venv/complete" ]
+	done
+}
+
+@test "settings that make pip install elsewhere are ignored" {
+	PIP_USER=1 PIP_TARGET=elsewhere run "$checkout/inv" status
+	[ "${lines[-1]}" = ran ]
+}
+
+@test ".venv is rebuilt once if its Python is another version, or is gone" {
+	"$checkout/inv" status
+	mkdir -p "$checkout/.venv/lib/python3.11"
+	stub python3.13 'exit 1'
+	for python in "$(command -v python3.13)" /missing/python3.11; do
+		ln -sf "$python" "$checkout/.venv/bin/python"
+		run "$checkout/inv" status
+		[[ $output == "inv: creating .venv"*ran ]]
+		run "$checkout/inv" status
+		[ "$output" = ran ]
 	done
 }
