@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from . import terms
+from .backoff import SyncBackoff
 from .config import Config
 from .connection import LONGEST_TIMEOUT_S, exchange
 from .election import Announcer
@@ -26,7 +27,7 @@ from .server import (
     write_mark_when_full,
 )
 from .stream import Refused
-from .survey import Survey
+from .survey import Survey, parse_info
 from .system import System
 from .view import JOINING, ServerView, View
 
@@ -61,9 +62,10 @@ class Actions:
         self._handshake_s = HANDSHAKE_S
         self._ignored_until_s = self._refused_until_s = 0.0
         self._kept_data: object = None
+        self._backoff = SyncBackoff()
         self._steps: dict[Step, Callable[[Action, View, ServerView], None]] = {
             Step.LEAD: self._lead,
-            Step.JOIN: self._join,
+            Step.JOIN: self._join_when_due,
             Step.COPY: self._join,
             Step.DROP_LINK: self._drop_link,
             Step.REPLACE_LINK: self._replace_link,
@@ -85,6 +87,8 @@ class Actions:
 
     def run(self, action: Action, view: View, own: ServerView) -> None:
         """Carry out an action that was decided on this view."""
+        if own.is_linked:
+            self._backoff.reset()
         if step := self._steps.get(action.step):
             step(action, view, own)
 
@@ -108,6 +112,16 @@ class Actions:
         else:
             self.marked_s = self._system.monotonic()
             self._reporter.observe(own._replace(stored_mark=mark), self.marked_s)
+
+    def _join_when_due(self, action: Action, view: View, own: ServerView) -> None:
+        """Join the master, but back off if its data may not fit on the disk, and syncs fail."""
+        master, free_mib = view.server(action.target), own.details.free_mib
+        if master and 0 <= free_mib <= master.dataset_mib:
+            stats = parse_info(self._survey.connection(master.address).call("INFO", "stats"))
+            syncs, now_s = int(stats["sync_full"]), self._system.monotonic()
+            if not self._backoff.allows(master.run_id, syncs, free_mib, now_s):
+                return
+        self._join(action, view, own)
 
     def _join(self, action: Action, _: View, own: ServerView) -> None:
         """Save the data at risk and join the master, writing its first mark if it needs one."""

@@ -8,7 +8,7 @@ from contextlib import suppress
 from .disk import EXCLUDED, MAINTENANCE, Disk
 from .rules import NEVER
 from .server import OwnServer
-from .view import ALL, ServerView
+from .view import ALL, MAINTENANCE_HOURS, ServerView
 
 ENTRY = re.compile(rf"{ALL}|[0-9a-f.:]+")
 UNKNOWN = -1
@@ -18,12 +18,12 @@ class Priority:
     """Sets the priority only when the decision changes, so as not to undo a switchover's value.
 
     Attributes:
-        maintenance: as in `Report`.
+        maintenance, overdue: as in `Report`.
     """
 
     def __init__(self, own: OwnServer, disk: Disk) -> None:
         self._own, self._disk = own, disk
-        self.maintenance, self._is_in_maintenance = "", False
+        self.maintenance, self.overdue, self._is_in_maintenance = "", "", False
         self._is_excluded = disk.read(EXCLUDED) is not None
         self._run_id = ""
         self._decided = self._last_read = UNKNOWN
@@ -37,6 +37,7 @@ class Priority:
         """Read the maintenance state, and detect a priority that the guard did not set."""
         entries = sorted(filter(ENTRY.fullmatch, self._disk.names(MAINTENANCE)))
         self.maintenance = "+".join(entries)
+        self.overdue = "+".join(filter(self._is_overdue, entries))
         self._is_in_maintenance = ALL in entries or server.address in entries
         priority = int(self._own.settings["replica-priority"])
         if server.run_id != self._run_id:  # a new process, or the last CONFIG SET got no reply
@@ -46,6 +47,11 @@ class Priority:
         self._last_read = priority
         if self._is_in_maintenance and priority != NEVER:
             self._decided = UNKNOWN  # so that `set` writes 0 again
+
+    def _is_overdue(self, entry: str) -> bool:
+        with suppress(OSError):  # the maintenance has just ended
+            return self._disk.age_s(f"{MAINTENANCE}/{entry}") > MAINTENANCE_HOURS * 3600
+        return False
 
     def _set_excluded(self, *, is_excluded: bool) -> None:
         """Record on disk whether an operator has set the priority to 0."""

@@ -1,5 +1,6 @@
 """Disks that are full for a moment leave a hole in the append-only files. It needs root."""
 
+import os
 import re
 from contextlib import contextmanager
 from pathlib import Path
@@ -131,6 +132,24 @@ def test_running_server_is_unhealthy_until_it_has_rewritten_its_files(nodes, sco
     for task in tasks.split():
         nodes.run(task)
     assert_whole(nodes, keys)
+
+
+@night
+def test_replica_with_a_full_disk_rarely_makes_the_master_fork(nodes):
+    replica = nodes.environment.node(wait.wait_healthy(nodes.environment).replicas[0].name)
+    with client_of(nodes) as client:
+        client.set("bulk", os.urandom(2 << 20))
+        client.wait(2, 500)
+        kill([replica], "redis")
+        with filled([replica]):
+            before = client.info()["sync_full"]
+            replica.units.start("redis")
+            pause_until(now_s() + 30)
+            syncs = client.info()["sync_full"] - before
+        wait.wait_healthy(nodes.environment)
+        client.delete("bulk")
+    print(f"{syncs} full syncs in 30 s")  # noqa: T201
+    assert 2 <= syncs <= 20
 
 
 @night

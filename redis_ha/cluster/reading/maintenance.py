@@ -9,7 +9,7 @@ from redis_ha.cluster.reading.client import send
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.errors import Diagnosis
 from redis_ha.guard.survey import REPORTS
-from redis_ha.guard.view import ALL, Report
+from redis_ha.guard.view import ALL, MAINTENANCE_HOURS, Report
 from redis_ha.kinds import Kind
 from redis_ha.places import CMD
 
@@ -52,13 +52,22 @@ def warnings(snapshot: Snapshot, reports: Mapping[str, Report]) -> Iterator[Diag
     entries = [report.in_maintenance for report in reports.values()]
     agreed = set.intersection(*entries) if entries else set()
     if ALL in agreed:
-        yield Diagnosis(PAUSED, fix=_end(ALL), kind=Kind.MAINTENANCE)
+        yield _with_kind(Diagnosis(PAUSED, fix=_end(ALL)), ALL, reports)
     for node in snapshot.nodes:
         own = reports[node.name].in_maintenance if node.name in reports else agreed
         if node.address in own or ALL in own - agreed:
-            fix = _end(node.name if node.address in own else ALL)
+            entry, target = (node.address, node.name) if node.address in own else (ALL, ALL)
             problem = "is in maintenance, and will not be promoted"
-            yield Diagnosis(problem, node.name, node.name, fix, Kind.MAINTENANCE)
+            yield _with_kind(Diagnosis(problem, node.name, node.name, _end(target)), entry, reports)
+
+
+def _with_kind(warning: Diagnosis, entry: str, reports: Mapping[str, Report]) -> Diagnosis:
+    """Mark a maintenance as overdue if all guards that know of it say so."""
+    knowing = (report for report in reports.values() if entry in report.in_maintenance)
+    if not all(entry in report.overdue.split("+") for report in knowing):
+        return replace(warning, kind=Kind.MAINTENANCE)
+    problem = f"{warning.problem} (for over {MAINTENANCE_HOURS} hours now)"
+    return replace(warning, problem=problem, kind=Kind.MAINTENANCE_OVERDUE)
 
 
 def _end(target: str) -> str:

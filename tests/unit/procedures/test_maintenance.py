@@ -9,6 +9,7 @@ from redis_ha.monitor.check import Check, State
 from redis_ha.operations import lifecycle, maintenance
 from redis_ha.operations.status import read_status
 from redis_ha.provision.scripts import ScriptRun
+from tests.unit.procedures.fake.guard import System
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import lose
 
@@ -97,6 +98,16 @@ def test_maintenance_of_one_node_does_not_hide_the_loss_of_another(fake, target,
     lose(fake, "redis2")
     check = Check.of(reading.read(fake.environment))
     assert (check.state, "redis2 is down" in check.text) == (state, state is State.WARNING)
+
+
+@pytest.mark.parametrize("target", ["redis3", "all"])
+@pytest.mark.parametrize(("hours", "state"), [(3.9, State.OK), (4.1, State.CRITICAL)])
+def test_maintenance_excuses_a_dead_node_for_four_hours(fake, monkeypatch, target, hours, state):
+    begin(fake, target)
+    monkeypatch.setattr(System, "age_s", lambda *_: hours * 3600)
+    lose(fake, "redis3")
+    check = Check.of(reading.read(fake.environment))
+    assert (check.state, "for over 4 hours" in check.text) == (state, hours > 4)
 
 
 def test_maintenance_does_not_begin_without_a_guard(fake):
