@@ -10,7 +10,8 @@ from redis_ha.templates import read_source
 
 FOLDER = DEFAULT_LAYOUT.scripts
 PACKAGE = "redis_repair"
-SOURCES, MODULES = Path(__file__).parents[1] / "backup", ("aof.py", "repair.py", "transactions.py")
+SOURCES = Path(__file__).parents[1] / "backup"
+MODULES = ("aof.py", "leftovers.py", "repair.py", "transactions.py")
 PROGRAM = File("redis/redis-repair", f"{FOLDER}/redis-repair")
 FILES = (
     *copies(SOURCES, MODULES, f"{FOLDER}/{PACKAGE}"),

@@ -8,7 +8,7 @@ load stubs
 setup_file() {
 	cp "$BATS_TEST_DIRNAME"/../../files/redis/{mend-aof.sh,redis-repair} "$BATS_FILE_TMPDIR"
 	mkdir "$BATS_FILE_TMPDIR/redis_repair"
-	cp "$BATS_TEST_DIRNAME"/../../redis_ha/backup/{aof,repair,transactions}.py "$BATS_FILE_TMPDIR/redis_repair"
+	cp "$BATS_TEST_DIRNAME"/../../redis_ha/backup/{aof,leftovers,repair,transactions}.py "$BATS_FILE_TMPDIR/redis_repair"
 }
 
 # aof TEXT - create an append-only folder whose last file has this text, which is a format of printf

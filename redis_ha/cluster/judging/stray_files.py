@@ -1,6 +1,7 @@
 """Files in the data directory that no Redis loads, and that an operator has to review.
 
 No command deletes them: another Redis may share the directory, and a cut file may hold good data.
+The next start of Redis deletes the temporary files that are certainly its own (`backup.leftovers`).
 """
 
 import re
