@@ -13,7 +13,7 @@ from redis_ha.backup.result import BackupResult
 from redis_ha.backup.temporary_server import spare_memory
 from redis_ha.backup.trial import Counts, Trial
 from redis_ha.cluster.judging import health
-from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.state import RedisState
 from redis_ha.errors import (
     CheckFailed,
@@ -261,6 +261,8 @@ def _source(environment: Environment) -> RedisState:
         raise CheckFailed(problem)
     replicas = [server for server in snapshot.replicas if server.is_in_sync]
     if not replicas:
+        if expired := certificates.expired(snapshot):
+            raise CheckFailed(*expired)
         raise CheckFailed(
             f"no replica is in sync, and a backup never comes from the master; `{CMD} status` "
             "shows the reason"

@@ -25,7 +25,8 @@ from redis_ha.places import CMD
 
 RETIRED = ".retired"
 """The suffix of a file with a certificate that a renewal replaces."""
-CA_DAYS, NODE_DAYS = 3650, 825
+CA_DAYS = NODE_DAYS = 3650
+"""The longest lifetimes. A node's certificate ends with its CA."""
 BACKDATE = timedelta(days=1)
 """Certificates are backdated by this much, to allow for clock skew."""
 LOCAL = "localhost"
@@ -163,6 +164,20 @@ class Store:
             for authority in self._authorities()
         )
 
+    @property
+    def authority_end(self) -> datetime | None:
+        """Return when the CA expires; None without its key."""
+        authority = read_pair(self._folder / AUTHORITY)
+        return authority.certificate.not_valid_after_utc if authority else None
+
+    def end_of(self, node: Node, installed: str) -> datetime | None:
+        """Return when a node's certificate or its CA expires; None if it is otherwise unfit."""
+        if pair := _parse_pair(installed.encode()):
+            end = pair.certificate.not_valid_after_utc
+            if end < datetime.now(UTC) or self.can_reuse(node, installed):
+                return min(end, self.authority_end or end)
+        return None
+
     def _authorities(self) -> list[x509.Certificate]:
         return x509.load_pem_x509_certificates(self.trusted.encode()) if self.trusted else []
 
@@ -229,10 +244,13 @@ class Store:
         """Retire the certificates of these nodes, so that `complete` creates new ones.
 
         Raises:
-            RedisHaError: the key of the CA is lost.
+            RedisHaError: the key of the CA is lost, or the CA has expired.
         """
         if self.has_lost_key:
             raise _lost_key("no certificate was renewed")
+        if (end := self.authority_end) and end < datetime.now(UTC):
+            fix = f"`{CMD} certificates.renew --ca` replaces it"
+            raise RedisHaError("no certificate was renewed: the CA has expired", fix=fix)
         for node in nodes:
             if pair := read_pair(self._folder / f"{node.name}.pem"):
                 self._write(f"{node.name}{RETIRED}", pem(pair.certificate))
@@ -278,7 +296,7 @@ def new_authority(name: str) -> Pair:
     # Two CAs of one environment need different names: a client chooses the CA by its name.
     subject = _subject(f"{OWN} {name} {datetime.now(UTC):%Y-%m-%d %H:%M:%S}")
     builder = (
-        _builder(subject, subject, key.public_key(), CA_DAYS)
+        _builder(subject, subject, key.public_key(), datetime.now(UTC) + timedelta(days=CA_DAYS))
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(signs_certificates=True), critical=True)
     )
@@ -288,8 +306,9 @@ def new_authority(name: str) -> Pair:
 def _issue(authority: Pair, node: Node) -> Pair:
     key, issuer = ec.generate_private_key(ec.SECP256R1()), authority.certificate
     both = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    end = min(datetime.now(UTC) + timedelta(days=NODE_DAYS), issuer.not_valid_after_utc)
     builder = (
-        _builder(_subject(node.name), issuer.subject, key.public_key(), NODE_DAYS)
+        _builder(_subject(node.name), issuer.subject, key.public_key(), end)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=False), critical=True)
         # Replicas and Sentinels also use it as a client certificate.
@@ -304,17 +323,16 @@ def _issue(authority: Pair, node: Node) -> Pair:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, days: int
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, end: datetime
 ) -> x509.CertificateBuilder:
-    now = datetime.now(UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BACKDATE)
-        .not_valid_after(now + timedelta(days=days))
+        .not_valid_before(min(datetime.now(UTC), end) - BACKDATE)
+        .not_valid_after(end)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
     )
 
@@ -344,8 +362,8 @@ def _names(node: Node) -> list[x509.GeneralName]:
 
 
 def _fits(certificate: x509.Certificate, authority: x509.Certificate, node: Node) -> bool:
-    """Return True if a certificate is valid, signed by this CA, and issued for this node."""
-    if certificate.not_valid_after_utc < datetime.now(UTC):
+    """Return True if a certificate is from this CA for this node, and has not expired before it."""
+    if certificate.not_valid_after_utc < min(datetime.now(UTC), authority.not_valid_after_utc):
         return False
     try:
         certificate.verify_directly_issued_by(authority)

@@ -96,6 +96,12 @@ def of_answering(environment: Environment, snapshot: Snapshot) -> list[ServedCer
     return served_certificates(environment, answering_servers(environment, snapshot))
 
 
+def expired(snapshot: Snapshot) -> list[Diagnosis]:
+    """Return the servers with an expired certificate, which explains why they seem to be gone."""
+    refusals = (one.refusal for group in (snapshot.nodes, snapshot.sentinels) for one in group)
+    return [refusal for refusal in refusals if refusal and refusal.kind == Kind.CERTIFICATE]
+
+
 def warnings(certificates: Iterable[ServedCertificate]) -> Iterator[Diagnosis]:
     """Yield a warning for each certificate that expires soon."""
     for certificate in certificates:
@@ -128,8 +134,8 @@ def _expiry(certificate: dict[str, Any]) -> datetime:
 def _parsed(server: Server, certificate: dict[str, Any]) -> ServedCertificate:
     """Convert the result of `getpeercert`."""
     until = _expiry(certificate)
-    expired = Diagnosis("has an expired certificate", server.name, kind=Kind.CERTIFICATE)
-    problem = expired if until < datetime.now(UTC) else None
+    diagnosis = Diagnosis("has an expired certificate", server.name, kind=Kind.CERTIFICATE)
+    problem = diagnosis if until < datetime.now(UTC) else None
     subject, issuer = (_common_name(certificate[part]) for part in ("subject", "issuer"))
     return ServedCertificate(
         server.name, subject, issuer, until, problem, certificate["serialNumber"]
