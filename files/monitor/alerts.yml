@@ -1,5 +1,6 @@
 # Alert rules for `redis-ha monitor`. With a scrape every 15 s an alert fires within 60 s.
 # For a set without an inventory, use --sentinels instead of --inventory in these commands.
+# `monitor.notify` takes the kinds and the delays from the shipped copy of this file.
 groups:
   - name: redis-ha
     interval: 5s
@@ -162,6 +163,24 @@ groups:
         annotations:
           summary: "{{ $labels.set }}: the disk of {{ $labels.node }} is running out of space"
           description: Redis needs space for rewrites and full syncs, and rejects writes when the disk is full. `redis-ha status --inventory {{ $labels.set }}` has the figures, and `redis-ha events --inventory {{ $labels.set }}` names replaced data that the node keeps.
+
+      - alert: RedisHaMemoryLow
+        expr: redis_ha_warning{kind="low_memory"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: keys that cannot be evicted are close to maxmemory"
+          description: At the limit Redis evicts all other keys, and then rejects writes. `redis-ha memory --inventory {{ $labels.set }}` shows what fills the memory.
+
+      - alert: RedisHaMaintenanceOverdue
+        expr: redis_ha_warning{kind="maintenance_overdue"}
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }}: a maintenance has lasted over four hours"
+          description: No failover promotes a node in maintenance. `redis-ha status --inventory {{ $labels.set }}` has the command that ends it.
 
       - alert: RedisHaManyClients
         expr: redis_ha_warning{kind="many_clients"}

@@ -30,6 +30,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
     Exit status 1 if something is missing or wrong, or the set is not healthy.
     """
     from redis_ha.doctor import run
+    from redis_ha.monitor.setup import setup_notes
 
     if servers := existing_set(environment):
         _examine_existing(servers, json=json)
@@ -38,6 +39,8 @@ def doctor(environment: Environment, json: bool = False) -> None:
     snapshot, of_set = (found.snapshot, run.verdict_checks(found)) if found else (None, [])
     requirements = run.doctor_report(environment, snapshot)
     findings = run.examine_settings(environment, snapshot)
+    if snapshot and snapshot.master:
+        findings += setup_notes(environment.without(snapshot.stopped))
     missing = dict.fromkeys(f"missing: {item.name}" for item in requirements if item.is_blocking)
     problems = "; ".join(
         [*missing, *map(str, found.problems if found else ()), *failures(findings)]

@@ -174,6 +174,7 @@ def _show_result(environment: Environment, result: UpResult, *, json: bool, verb
     from redis_ha.cluster.judging import guards
     from redis_ha.cluster.judging.failover import layout_warnings
     from redis_ha.cluster.reading import peers
+    from redis_ha.monitor.setup import setup_notes
 
     alarms = [data.alarm for data in guards.read_replaced(environment) if data.is_alarm]
     for finding in (
@@ -182,6 +183,8 @@ def _show_result(environment: Environment, result: UpResult, *, json: bool, verb
         *layout_warnings(environment.topology),
     ):
         note(str(finding))
+    for missing in setup_notes(environment):
+        note(f"note: no {missing.setting} was ever set up; {missing.better}")
     if json:
         for service, reason in result.missing_services.items():
             state = f"the {service} may not be ready" if reason.is_temporary else f"no {service}"

@@ -7,7 +7,7 @@ import re
 import sys
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from invoke.exceptions import Exit
 
 from redis_ha import places
+from redis_ha.cli import suggestions
 from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import CREDENTIALS, SERVERS, Option, whole
 from redis_ha.cli.output import note, say
@@ -75,7 +76,8 @@ def serve(
     """Serve metrics for Prometheus, without SSH.
 
     The metrics show whether a failover would work, and include the findings
-    of `status` that need no SSH.
+    of `status` that need no SSH. With `monitor.notify` in the inventory,
+    it also sends alerts by itself.
     Exit status with --once: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
     """
     from redis_ha.monitor.exporter import Exporter, serving
@@ -94,8 +96,23 @@ def serve(
         else:
             with suppress(KeyboardInterrupt), serving(exporter, address, port):
                 note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
-                while True:  # a signal delivered to another thread would not end `pause()`
-                    time.sleep(1)
+                _notify_forever(name, find, sources)
+
+
+def _notify_forever(name: str, find: Find, sources: Mapping[str, Any]) -> None:
+    """Send the notifications. Servers without an inventory have no command for them."""
+    from redis_ha.monitor.notifier import Notifier, checking
+    from redis_ha.monitor.outbox import Outbox
+
+    outbox = Outbox(name, note)
+    notifier = Notifier(find, outbox, suggestions.completed)
+    with (
+        suggestions.selecting({"--inventory": name} if sources["credentials"] else {}),
+        nullcontext() if sources["sentinels"] else checking(notifier),
+    ):
+        while True:  # a signal delivered to another thread would not end `pause()`
+            time.sleep(1)
+            outbox.send_due()
 
 
 def _write_metrics(exporter: Exporter, textfile: str) -> None:

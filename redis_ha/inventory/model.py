@@ -109,6 +109,9 @@ class Monitor:
     backup_hours: Annotated[int, Field(ge=0, le=24)] | None = None
     """The hours between two backups; a late one raises an alert. Without this key, the timer of
     `monitor.services` uses 24. With 0 there is no timer and no such alert, as for a cache."""
+    notify: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
+    """A shell command that delivers the alerts of the running monitor. It gets the message as `$1`
+    and on its standard input, and a subject as `$2`."""
 
 
 Kind = TypeVar("Kind")

@@ -24,7 +24,7 @@ class MasterChanges:
 
     def __init__(self) -> None:
         self.counts = {FAILOVER: 0, SWITCHOVER: 0}
-        self._master: str | None = None
+        self.master: str | None = None
         self._traces: dict[str, tuple[str, int]] = {}
         self._announced_s: dict[str, float] = {}
 
@@ -33,15 +33,15 @@ class MasterChanges:
         for node in snapshot.nodes:
             if node.info:
                 self._note_announcement(node)
-        if snapshot.master in (None, self._master):
+        if snapshot.master in (None, self.master):
             return
         # An aborted hand-over promotes a server for a moment, but no client is sent to it.
         if snapshot.master != snapshot.named_master():
             return
-        if self._master:
+        if self.master:
             age_s = now_s() - self._announced_s.get(str(snapshot.master), -math.inf)
             self.counts[SWITCHOVER if age_s < ANNOUNCED_S else FAILOVER] += 1
-        self._master = snapshot.master
+        self.master = snapshot.master
         self._announced_s.clear()
 
     def _note_announcement(self, node: RedisState) -> None:

@@ -53,7 +53,7 @@ class Check:
     def _planned(cls, reading: Reading, planned: list[Diagnosis], figures: tuple[str, ...]) -> Self:
         """Return WARNING only for findings that stopping a node in maintenance does not explain."""
         problems = (
-            problem for problem in reading.verdict.problems if _is_unplanned(problem, planned)
+            problem for problem in reading.verdict.problems if is_unplanned(problem, planned)
         )
         warnings = (warning for warning in reading.warnings if warning.kind != Kind.MAINTENANCE)
         others = [*problems, *warnings]
@@ -73,7 +73,7 @@ class Check:
         return f"REDIS-HA {self.state.name} - {text}{figures}"
 
 
-def _is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
+def is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
     """Return True if maintenance does not excuse a problem. Without a node, it covers the set."""
     may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
     risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.DAMAGED_FILES)

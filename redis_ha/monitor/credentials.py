@@ -89,7 +89,13 @@ class Credentials:
 
     def write(self, path: Path) -> None:
         """Write the file."""
-        state.write_private(path, _FILE.dump_json(self, indent=2).decode() + "\n")
+        state.write_private(path, self.as_json(indent=2) + "\n")
+
+    def as_json(self, indent: int | None = None, **excluded: Any) -> str:
+        """Return the content. Without a `monitor.notify`, it is what earlier releases wrote."""
+        if not self.monitor.notify:
+            excluded["monitor"] = {"notify"}
+        return _FILE.dump_json(self, indent=indent, exclude=excluded).decode()
 
     def open(self, user: str) -> "WatchedSet":
         """Return the set as `monitor` or `backup` reaches it."""
@@ -186,7 +192,7 @@ def _present_hashes(environment: Environment) -> set[str]:
     """Return the hashes of the services' current passwords, and one of the rest of their file."""
     present = of_nodes(environment)
     # State folders may assume other values for the hand-over.
-    rest = _FILE.dump_json(present, exclude={"logins": True, "sentinel": {"handover"}}).decode()
+    rest = present.as_json(logins=True, sentinel={"handover"})
     return {hashed(rest), *(hashed(first.password) for first, *_ in present.logins.values())}
 
 

@@ -42,6 +42,8 @@ CASES = {
     conditions.disk_nearly_full: {"DiskLow"},
     conditions.manifest_deleted: {"FilesDamaged"},
     conditions.many_clients: {"ManyClients"},
+    conditions.keys_without_ttl: {"MemoryLow"},
+    conditions.maintenance_of_yesterday: {"MaintenanceOverdue", "NoFailover"},
     conditions.undo_unfinished: {"UndoUnfinished"},
     conditions.priorities_of_zero: {"NoFailover", "Problem"},
     conditions.sentinel_without_slaveof: {"NoFailover", "Problem"},
@@ -61,6 +63,8 @@ CASES = {
 AT_NIGHT = {
     "manifest_deleted",
     "many_clients",
+    "keys_without_ttl",
+    "maintenance_of_yesterday",
     "undo_unfinished",
     "crashes",
     "user_only_on_the_master",

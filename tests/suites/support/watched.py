@@ -1,6 +1,7 @@
 """A set with a monitor and a Prometheus, and the conditions of the alerts."""
 
 import json
+import os
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -13,12 +14,13 @@ from redis_ha import state
 from redis_ha.backup import result
 from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client, send
-from redis_ha.guard.disk import ALARM
+from redis_ha.cluster.reading.redis_replies import memory_counted
+from redis_ha.guard.disk import ALARM, MAINTENANCE
 from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.nodes import Node, certificates
 from redis_ha.nodes.certificates import join_authorities
 from redis_ha.provision.files import DATA
-from redis_ha.roles.guard import REPLACED
+from redis_ha.roles.guard import REPLACED, STATE
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
 from tests.contract.inv import Result
@@ -240,6 +242,27 @@ def many_clients(watched: Watched) -> Iterator[None]:
             used = client.info("clients")["connected_clients"]
         with _changed(watched, [node], "CONFIG SET maxclients", str(used + 15), "10000"):
             yield
+
+
+@contextmanager
+def keys_without_ttl(watched: Watched) -> Iterator[None]:
+    """Fill 90 % of the memory, so that no write fails."""
+    with redis_client(watched.environment, watched.master, database=CACHE) as client:
+        client.flushdb()
+        while memory_counted(info := client.info("memory")) < 0.9 * info["maxmemory"]:
+            client.set(os.urandom(8), "x" * 50_000)
+            client.wait(2, 500)
+        yield
+        client.flushdb()
+
+
+@contextmanager
+def maintenance_of_yesterday(watched: Watched) -> Iterator[None]:
+    watched.run("maintenance", "all", "on")
+    for node in watched.environment.redis_nodes:
+        node.run("touch", "--date=yesterday", node.path(f"{STATE}/{MAINTENANCE}/all"))
+    yield
+    watched.run("maintenance", "all", "off")
 
 
 @contextmanager

@@ -1,0 +1,99 @@
+"""What the monitor sends about the fake set, and when."""
+
+import pytest
+
+from redis_ha.backup import result
+from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.monitor import credentials
+from redis_ha.monitor.notifier import INTERVAL_S, Notifier
+from redis_ha.operations import maintenance
+from redis_ha.provision.records.keys import tables_of
+from tests.unit.procedures.steps import finder, lose
+
+pytestmark = pytest.mark.usefixtures("addresses")
+
+
+class Lines(list):
+    command = state = ""
+
+    def add(self, text, **_):
+        self.append(text)
+
+
+@pytest.fixture
+def watch(fake):
+    """Return a function that lets time pass, and returns the new lines without their fixes."""
+    fake.change(Monitor(notify="send TOKEN", precious=(5,)), Backup(folder="."))
+    lines = Lines()
+    notifier = Notifier(finder(fake), lines)
+
+    def watch(seconds=INTERVAL_S):
+        lines.clear()
+        for _ in range(seconds // INTERVAL_S):
+            notifier.check()
+            fake.sleep(INTERVAL_S)
+        return [line.partition("; ")[0] for line in lines]
+
+    assert watch() == ["STARTED: the monitor is running"]
+    return watch
+
+
+def test_dead_node_has_one_line_when_it_has_lasted_and_one_at_its_end(fake, watch):
+    fake.machine("redis3").stop("redis")
+    assert watch(30) == []
+    assert watch(20) == ["PROBLEM: redis3 is down"]
+    fake.machine("redis3").start("redis")
+    assert watch(60) == ["RESOLVED: redis3 is down"]
+
+
+def test_failover_is_reported_at_once(fake, watch):
+    lose(fake, "redis1")
+    assert watch(10) == ["EVENT: redis2 has replaced redis1 as master in a failover"]
+
+
+def test_maintenance_excuses_only_its_node(fake, watch):
+    maintenance.begin(fake.environment, "redis3", fake.log)
+    lose(fake, "redis3")
+    assert watch(40) == []
+    fake.machine("redis2").stop("sentinel")
+    (line,) = watch(40)
+    assert line.startswith("PROBLEM: Sentinel redis2")
+
+
+def test_restart_loop_does_not_pass_for_planned_work(fake, watch):
+    lines = []
+    for _ in range(12):
+        fake.machine("redis3").restart("redis")
+        lines += watch()
+    assert lines == ["PROBLEM: redis3 keeps restarting"]
+
+
+def test_blind_monitor_says_so_and_resolves_nothing(fake, watch):
+    fake.machine("redis3").stop("guard")
+    assert watch(40) == ["PROBLEM: redis3: guard is not connected to its Redis"]
+    for server in fake.world.servers():
+        server.set_user("monitor", ["off"])
+    (line,) = watch(50)
+    assert line.startswith("PROBLEM: the monitor cannot read the set")
+
+
+@pytest.mark.parametrize(("keys", "flushes", "count"), [(10, 1, 1), (10, 0, 0), (1000, 0, 1)])
+def test_loss_of_precious_keys_is_reported_once(fake, watch, keys, flushes, count):
+    info = fake.master.info
+    fake.master.info = lambda: info() | {"db5": f"keys={keys},expires=0"}
+    watch()
+    fake.master.info = lambda: info() | {"cmdstat_flushdb": f"calls={flushes},usec=1"}
+    assert watch(10) == [f"EVENT: database 5 has lost {keys:,} of its {keys:,} keys"] * count
+
+
+def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):
+    password = fake.environment.secrets["user_monitor"]
+    last = result.BackupResult(error=password, after_error="TOKEN")
+    result.write(result.path(tmp_path, fake.topology.name), last)
+    failed, not_copied = watch()
+    assert password not in failed
+    assert "TOKEN" not in not_copied + str(tables_of(fake.topology))
+
+
+def test_credentials_of_earlier_releases_stay_current(fake):
+    assert '"notify"' not in credentials.of_nodes(fake.environment).as_json()
