@@ -22,6 +22,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from .aof import EXEC, LENGTH, MULTI, Damaged, Hole, find_holes, mapped, read_commands
+from .leftovers import delete_leftovers
 from .transactions import GAP, TORN, Transaction, unfinished
 
 NAMES = {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
@@ -248,6 +249,8 @@ def mend(data: str, folder: str, name: str) -> int:
     """Repair the files, and return the exit status. The arguments are `dir` and the `NAMES`."""
     try:
         for line in repair(f"{data}/{folder}", name):
+            _print(line)
+        for line in delete_leftovers(data, f"{data}/{folder}/{name}.manifest"):
             _print(line)
     except Refusal as refusal:
         _print(f"{REFUSAL}{refusal}")

@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from redis_ha import roles, state
-from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading import certificates, query
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node, loopback
@@ -236,5 +236,7 @@ def _current_master(environment: Environment) -> Node:
     snapshot = query.read_snapshot(environment, environment.provider.running())
     name = snapshot.named_master() or snapshot.master
     if name not in [server.name for server in snapshot.masters]:
+        if expired := certificates.expired(snapshot):
+            raise CheckFailed(*expired)
         raise CheckFailed("there is no master now", fix=f"`{CMD} status` shows the cause")
     return environment.node(str(name))

@@ -27,7 +27,7 @@ import redis
 from redis_ha import secrets, state
 from redis_ha.cluster.changing import hung, wait
 from redis_ha.cluster.judging.health import silent_servers
-from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
 from redis_ha.cluster.reading.client import (
     LINKS,
@@ -280,7 +280,10 @@ def _require_servers(environment: Environment) -> None:
     Raises:
         NotApplicable: one does not.
     """
-    if silent := silent_servers(wait.snapshot_after_stall(environment)):
+    snapshot = wait.snapshot_after_stall(environment)
+    if expired := certificates.expired(snapshot):
+        raise NotApplicable(*expired)
+    if silent := silent_servers(snapshot):
         hung.require_none(environment)
         fix = f"`{CMD} status` says why, and `{CMD} up` starts a stopped server"
         raise NotApplicable(f"{', '.join(silent)} must answer first", fix=fix)

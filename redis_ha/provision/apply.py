@@ -48,7 +48,7 @@ from redis_ha.provision import (
     stored_data,
 )
 from redis_ha.provision import files as provision_files
-from redis_ha.provision.access import certificates, firewall, team, tls, users
+from redis_ha.provision.access import certificates, expiry, firewall, team, tls, users
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
@@ -447,6 +447,7 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
         tls.save_changed(environment, snapshot)
         snapshot = tls.start_servers(run, snapshot)
     tls.begin_stopped(run, snapshot)
+    expiry.retire_expiring(run, snapshot)
     certificates.install(run)
     if run.is_check or not tls.is_interrupted(run, snapshot):
         return snapshot

@@ -10,6 +10,7 @@ from redis_ha.cluster.judging import (
     existing,
     guards,
     health,
+    memory,
     old_votes,
     processes,
     rights,
@@ -115,6 +116,7 @@ def _judge(
     findings = [*diagnose(snapshot), *health.warnings(snapshot), *certificates.warnings(served)]
     findings += certificates.ca_warnings(environment, served)
     findings += old_votes.warnings(snapshot)
+    findings += memory.warnings(snapshot)
     findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
     verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
     return _without_guesses(verdict)

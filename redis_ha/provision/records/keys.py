@@ -182,6 +182,7 @@ RULES: Mapping[str, Rule] = {
     ),
     "monitor.precious": SHOWN,
     "monitor.backup_hours": SHOWN,
+    "monitor.notify": SECRET,
     "docker.subnet": SHOWN,
     "docker.system": SHOWN,
     "hosts.user": PERSONAL,
