@@ -77,6 +77,8 @@ class Kind(StrEnum):
         SERVICE,
         "the append-only files of a running Redis are missing or incomplete",
     )
+    UNMOUNTED_DISK = "unmounted_disk", SERVICE, "a data disk is configured, but not mounted", SSH
+    HIDDEN_FILES = "hidden_files", SERVICE, "a mount hides the files of a running Redis", SSH
     FEW_REPLICAS = "few_replicas", SERVICE, "too few replicas are in sync for a write"
     WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for a replica's full sync"
     MIN_REPLICAS = (
@@ -99,6 +101,7 @@ class Kind(StrEnum):
         SERVICE,
         "a full sync replaced data that may have held confirmed writes",
     )
+    OLDER_DATA = "older_data", SERVICE, "the set has resumed with older data than it had before"
     VERSION = "version", SERVICE, "a server is older than redis-ha supports"
     START = "start", SERVICE, "why a Redis or a Sentinel is not running", SSH
     COPY = "copy", SERVICE, "why a replica's full sync fails, according to the logs", SSH
@@ -165,6 +168,7 @@ class Kind(StrEnum):
         "a server denies a command that replicas or other Sentinels need",
         SSH,
     )
+    FIREWALL = "firewall", FAILOVER, "a node connects from an address that a firewall rejects", SSH
     UNWRITABLE = "unwritable", FAILOVER, "a server cannot write its configuration file", SSH
 
     NO_CANDIDATE = "no_candidate", FAILOVER_FOR_NOW, "no replica may become master"

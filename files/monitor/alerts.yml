@@ -40,6 +40,14 @@ groups:
           summary: "{{ $labels.set }}: a copy has replaced data of {{ $labels.node }} that may have confirmed writes"
           description: "`redis-ha status --inventory {{ $labels.set }}` names the files that the guard has kept. Check them, then `redis-ha heal --acknowledge --inventory {{ $labels.set }}`."
 
+      - alert: RedisHaOlderData
+        expr: redis_ha_problem{kind="older_data"}
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }} has resumed with older data than it had"
+          description: "Look for newer files on the nodes, as `redis-ha status --inventory {{ $labels.set }}` describes. Then `redis-ha heal --acknowledge --inventory {{ $labels.set }}`."
+
       - alert: RedisHaFilesDamaged
         expr: redis_ha_problem{kind="damaged_files"}
         for: 30s
@@ -114,7 +122,7 @@ groups:
 
       - alert: RedisHaProblem
         expr: >-
-          redis_ha_problem{kind!~"unguarded|replaced_data|damaged_files"}
+          redis_ha_problem{kind!~"unguarded|replaced_data|older_data|damaged_files"}
           unless on (instance, set) redis_ha:planned
         for: 30s
         labels:

@@ -11,7 +11,7 @@ from .connection import LONGEST_TIMEOUT_S, exchange
 from .election import Announcer
 from .mark import Mark
 from .reporter import Reporter
-from .risk import Risk
+from .risk import Risk, setback
 from .rules import Action, Step
 from .server import (
     DROP_CLIENTS,
@@ -89,6 +89,8 @@ class Actions:
         """Carry out an action that was decided on this view."""
         if own.is_linked:
             self._backoff.reset()
+        if lost := setback(view, own):
+            self._reporter.raise_alarm(lost)
         if step := self._steps.get(action.step):
             step(action, view, own)
 

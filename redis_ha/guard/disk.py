@@ -27,6 +27,8 @@ REPLACED = "replaced"
 """A directory with an entry for each set of saved files."""
 ALARM = ".alarm"
 """The suffix of the file that flags an entry in `REPLACED` until an operator acknowledges it."""
+OLDER_DATA = "older-data"
+"""Exists from a resumption with older data until an operator acknowledges that alarm."""
 PLACES = ("dir", "appendonly", "appenddirname", "appendfilename", "dbfilename")
 """The settings that locate the data files."""
 NO_WRITES = {

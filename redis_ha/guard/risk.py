@@ -1,13 +1,16 @@
-"""Assess what a server may lose by syncing from a master."""
+"""Assess what a server may lose by syncing from a master, and what the whole set has lost."""
 
 from __future__ import annotations
 
 from enum import Enum, auto
 
-from .compare import Offsets, by_offsets
+from .compare import Offsets, by_offsets, source, successor
 from .mark import NOWHERE, Mark
 from .terms import next_mark
 from .view import ServerView, View
+
+SETBACK_MS = 5000
+"""Data that are this much older than a note have lost more than a power cut takes."""
 
 
 class Risk(Enum):
@@ -16,6 +19,25 @@ class Risk(Enum):
     NOTHING = auto()
     UNCONFIRMED = auto()  # the guard keeps the files
     CONFIRMED = auto()  # it also raises the alarm
+
+
+def setback(view: View, server: ServerView) -> Mark | None:
+    """Return the newest lost mark if the set is about to resume with this server's older data.
+
+    As many guards must have noted newer data as it takes servers to confirm a write.
+    """
+    mark = server.mark
+    if mark is None or not view.is_durable or any(other.is_chosen for other in view.servers):
+        return None
+    notes = [
+        note
+        for note in (other.lost_mark for other in view.servers)
+        if note and note.set_id == mark.set_id and note.order > mark.order
+        if note.time_ms - mark.time_ms > SETBACK_MS
+    ]
+    if len(notes) <= view.min_replicas or (successor(view) or source(view)) is not server:
+        return None
+    return max(notes, key=lambda note: note.order)
 
 
 def risk_of_copy(view: View, master: ServerView, server: ServerView) -> Risk:

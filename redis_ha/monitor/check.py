@@ -76,5 +76,5 @@ class Check:
 def is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
     """Return True if maintenance does not excuse a problem. Without a node, it covers the set."""
     may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
-    risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.DAMAGED_FILES)
+    risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.OLDER_DATA, Kind.DAMAGED_FILES)
     return risks_data or (problem.kind == Kind.DOWN and not may_stop)

@@ -26,6 +26,7 @@ RELEASE = f"{DEFAULT_LAYOUT.scripts}/release"
 OLD_SCRIPT = f"{DEFAULT_LAYOUT.scripts}/guard.sh"
 STATE = f"{DEFAULT_LAYOUT.state}/guard"
 NOTE, CHOSEN, REPLACED = (f"{STATE}/{name}" for name in (disk.NOTE, disk.CHOSEN, disk.REPLACED))
+OLDER_DATA = f"{STATE}/{disk.OLDER_DATA}"
 OLD_NOTE = f"{DEFAULT_LAYOUT.state}/replication"
 """The note that guards of earlier releases wrote."""
 

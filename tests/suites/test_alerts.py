@@ -39,6 +39,7 @@ CASES = {
     conditions.copy_failed: {"BackupNotCopied"},
     conditions.certificate_for_a_week: {"CertificateEnds"},
     conditions.data_replaced: {"DataReplaced"},
+    conditions.older_data: {"OlderData"},
     conditions.disk_nearly_full: {"DiskLow"},
     conditions.manifest_deleted: {"FilesDamaged"},
     conditions.many_clients: {"ManyClients"},

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from redis_ha.cluster.reading import maintenance
+from redis_ha.cluster.reading import maintenance, query
 from redis_ha.cluster.reading.acl import client_fields
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.redis_replies import key_count
@@ -25,7 +25,7 @@ from redis_ha.kinds import Kind
 from redis_ha.nodes import Node, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.roles.guard import REPLACED
+from redis_ha.roles.guard import OLDER_DATA, REPLACED
 from redis_ha.text import printable
 from redis_ha.wait import poll
 
@@ -259,6 +259,13 @@ def _diagnose_files(name: str, report: Report) -> Iterator[Diagnosis]:
     if report.alarms:
         problem = "a full sync replaced data that may include confirmed writes"
         yield Diagnosis(problem, node=name, fix=ACKNOWLEDGE, kind=Kind.REPLACED_DATA)
+    if report.has_older_data:
+        problem = "the set has resumed with older data than it had, so confirmed writes are missing"
+        fix = (
+            "look for newer files as docs/lost-data.md#older-data describes, then run "
+            f"`{CMD} heal --acknowledge`"
+        )
+        yield Diagnosis(problem, node=name, fix=fix, kind=Kind.OLDER_DATA)
     if report.holds_undo_files:
         problem = "an unfinished undo is keeping append-only files, which take up disk space"
         fix = f"`{CMD} status` shows how to finish it or release the files"
@@ -331,11 +338,18 @@ def _records(node: Node) -> list[str]:
 
 
 def acknowledge(environment: Environment) -> None:
-    """Clear the alarms about replaced data. The guards delete these files later."""
+    """Clear the alarms about replaced and older data. The guards delete saved files later."""
 
     def remove(node: Node) -> None:
         for name in _records(node):
             if name.endswith(ALARM):
                 node.run("rm", "-f", node.path(f"{REPLACED}/{name}"), sudo=True)
+        node.run("rm", "-f", node.path(OLDER_DATA), sudo=True)
 
     for_each(environment.redis_nodes, remove)
+    snapshot = query.read_snapshot(environment)
+    poll(
+        lambda: read_guarded(environment, snapshot).reports,
+        accept=lambda reports: not any(report.has_older_data for report in reports.values()),
+        timeout_s=HANG_S,
+    )

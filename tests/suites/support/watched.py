@@ -20,7 +20,7 @@ from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.nodes import Node, certificates
 from redis_ha.nodes.certificates import join_authorities
 from redis_ha.provision.files import DATA
-from redis_ha.roles.guard import REPLACED, STATE
+from redis_ha.roles.guard import OLDER_DATA, REPLACED, STATE
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
 from tests.contract.inv import Result
@@ -200,6 +200,15 @@ def data_replaced(watched: Watched) -> Iterator[None]:
     alarm = Path(f"{record}{ALARM}")
     alarm.touch()
     record.touch()
+    yield
+    alarm.unlink()
+
+
+@contextmanager
+def older_data(watched: Watched) -> Iterator[None]:
+    """Leave the file that a guard writes when the set resumes with older data."""
+    alarm = Path(watched.replicas[0].path(OLDER_DATA))
+    alarm.write_text("set.0.1.1000.master\n")
     yield
     alarm.unlink()
 

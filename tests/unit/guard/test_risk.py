@@ -3,7 +3,7 @@
 import pytest
 
 from redis_ha.guard.mark import NOWHERE, Mark
-from redis_ha.guard.risk import Risk, risk_of_copy
+from redis_ha.guard.risk import Risk, risk_of_copy, setback
 from redis_ha.guard.terms import next_mark
 from redis_ha.guard.view import Report, ServerView, View
 
@@ -144,3 +144,35 @@ def test_other_text_is_no_mark(text):
 def test_mark_survives_as_text():
     mark = marked(resumed("123", LAST, 500)).stored_mark
     assert Mark.parse(f"{mark}\n") == mark
+
+
+def set_back(*lost_s, **report):
+    """Return three restarted servers, whose guards have noted data that are so much newer."""
+    notes = (LAST._replace(time_ms=1000 + 1000 * age_s) if age_s else None for age_s in lost_s)
+    servers = (
+        ServerView(
+            name,
+            name,
+            stored_mark=LAST,
+            has_keys=True,
+            report=Report(lost_mark=note, tail=0, is_exact=True, **report),
+        )
+        for name, note in zip("abc", notes, strict=False)
+    )
+    return View(tuple(servers), 3, 1)
+
+
+@pytest.mark.parametrize(
+    ("view", "count"),
+    [
+        pytest.param(set_back(60, 60, 60), 1, id="all disks"),
+        pytest.param(set_back(0, 60, 60), 1, id="the only intact node was away"),
+        pytest.param(set_back(0, 0, 60), 0, id="unconfirmed writes"),
+        pytest.param(set_back(60, 60), 0, id="the third node may have them"),
+        pytest.param(set_back(2, 3, 4), 0, id="power cut"),
+        pytest.param(set_back(60, 60, 60, is_chosen=True), 0, id="restore"),
+        pytest.param(set_back(60, 60, 60)._replace(is_durable=False), 0, id="only snapshots"),
+    ],
+)
+def test_next_master_raises_the_alarm_for_clearly_older_data(view, count):
+    assert sum(setback(view, server) is not None for server in view.servers) == count

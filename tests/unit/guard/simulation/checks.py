@@ -23,6 +23,7 @@ from collections import Counter
 from functools import reduce
 from operator import or_
 
+from redis_ha.guard.disk import OLDER_DATA
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.redis_server import LIMIT
 from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
@@ -303,7 +304,11 @@ def check_writes(world, outcomes):
         return
     lost = world.confirmed & ~_master(world).data.writes & ~world.excused["destroyed"]
     alarms = [writes for node in world.nodes for writes in node.kept_files.alarms]
-    if alarms and not any(writes & lost for writes in alarms) and not outcomes["up asked"]:
+    is_false = alarms and not any(writes & lost for writes in alarms)
+    if any(OLDER_DATA in node.files for node in world.nodes):
+        outcomes["alarm for older data"] += 1
+        is_false = is_false or not world.confirmed & ~_master(world).data.writes
+    if is_false and not outcomes["up asked"]:
         outcomes["false alarm"] += 1
     reasons = Counter()
     for reason in EXCUSES:
