@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Change the firewall of this node. New rules are on trial until a new SSH connection confirms them.
-# usage: firewall.sh check|keep|remove [--files FOLDER] [--connection TEXT]
+# usage: firewall.sh check|keep|revert|remove [--files FOLDER] [--connection TEXT]
 #        firewall.sh try --files FOLDER --connection TEXT [--seconds N]
 #   check   report whether the node has these files and rules
 #   try     load the rules; after N seconds (20) the node restores the previous ones
 #   keep    install the files, and end the trial
+#   revert  restore the previous rules now
 #   remove  remove rules and files
 #   --files FOLDER     has firewall.nft, firewall.sh, redis-firewall.service, and firewall.xml for firewalld
 #   --connection TEXT  identifies the SSH connection of this command
@@ -111,7 +112,7 @@ begin_trial() {
 	writing "$TRIAL" install -m 600 /dev/null "$TRIAL"
 	printf '%s\n' "$CONNECTION" "$unit.timer" >"$TRIAL"
 	quietly systemd-run --quiet --unit="$unit" --on-active="$SECONDS_LEFT" \
-		--timer-property=AccuracySec=1s sh -c "$1"
+		--timer-property=AccuracySec=1s --property=Type=oneshot sh -c "$1"
 }
 
 keep() {
@@ -129,6 +130,14 @@ keep() {
 	fi
 	end_trial
 	report firewall changed
+}
+
+# The timer's service restores the previous rules. If the timer is gone, it has done so already.
+revert() {
+	local timer
+	timer=$(sed -n 2p "$TRIAL")
+	if systemctl is-active --quiet "$timer"; then quietly systemctl start "${timer%.timer}.service"; fi
+	end_trial
 }
 
 keep_table() {
@@ -162,8 +171,8 @@ main() {
 	[ $# -eq 0 ] || shift
 	parse "$@"
 	case $word in
-	check | try | keep | remove) "$word" ;;
-	*) die "the first argument must be check, try, keep or remove" ;;
+	check | try | keep | revert | remove) "$word" ;;
+	*) die "the first argument must be check, try, keep, revert or remove" ;;
 	esac
 }
 

@@ -2,19 +2,21 @@
 
 Each node has one nftables table, which matches no other port; firewalld gets a policy instead. New
 rules are provisional: a timer on the node restores the previous ones, unless this machine confirms
-the new ones over a new SSH connection. Nodes are changed one at a time.
+the new ones over a new SSH connection. It does so only if this machine and the other nodes can open
+their connections again. Nodes are changed one at a time.
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
 from redis_ha import ports
-from redis_ha.concurrency import for_each
-from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
+from redis_ha.concurrency import for_each, for_reachable, run_each
+from redis_ha.errors import Diagnosis, NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
+from redis_ha.kinds import Kind
 from redis_ha.nodes import (
     Node,
     Script,
@@ -26,8 +28,10 @@ from redis_ha.nodes import (
     write_file,
 )
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.providers import NO_FIREWALL, ExistingMachines, Log
 from redis_ha.provision import records
+from redis_ha.provision.access.source_addresses import Sources, read_sources
 from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.connection import Outside
 from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
@@ -45,6 +49,8 @@ CLOSED = re.compile(r'(?:inet_service\s+elements = \{ |<port port=")([\d, ]+)')
 """Matches the closed ports in either format."""
 OPERATORS = f"{DEFAULT_LAYOUT.tool_config}/firewall-operators"
 """Lists the operators who have applied the inventory, one `ADDRESS NAME` per line."""
+PEER = "node at "
+"""With a node's address, the name under which `OPERATORS` lists a different source address."""
 TEMPLATES = {"firewall.nft": "firewall.nft.j2", "firewall.xml": "firewalld.xml.j2"}
 STEP = "firewall"
 ROLLBACK_S = 20
@@ -114,7 +120,7 @@ def apply(
 
     Raises:
         NotApplicable: local nodes have no firewall.
-        RedisHaError: the new rules locked this machine out; the previous ones were restored.
+        RedisHaError: the new rules lock out this machine or a node; the previous ones are back.
     """
     machines = [node for node in environment.nodes.values() if node.is_machine]
     if environment.topology.table(Access).allow_from and len(machines) < len(environment.nodes):
@@ -133,7 +139,7 @@ def apply(
         if result == "due":
             log(f"{node.name}: {_describe(node, wanted.rules)}")
             if not is_check:
-                _change(node, wanted.rules)
+                _change(environment, node, wanted.rules)
                 result = "changed"
         if result:
             on_step(StepResult(node.name, STEP, result, now_s() - start_s))
@@ -190,13 +196,35 @@ def _old_ports(environment: Environment, node: Node) -> set[int]:
 
 
 def _read_operators(environment: Environment, nodes: Sequence[Node]) -> dict[str, dict[str, str]]:
-    """Return the operators known to each node. A new node inherits them from the others."""
+    """Return the operators and peers that each node admits. A new node inherits the operators."""
     # Only existing machines have more than one operator.
     is_shared = isinstance(environment.provider, ExistingMachines)
     has_firewall = bool(environment.topology.table(Access).allow_from)
     texts = read_from_all(nodes, OPERATORS) if is_shared and has_firewall else {}
     combined = "\n".join(texts.values())
-    return {node.name: _parse_operators(texts.get(node.name) or combined) for node in nodes}
+    sources = read_sources(environment) if has_firewall else {}
+    return {
+        node.name: _with_peers(
+            environment,
+            _parse_operators(texts.get(node.name) or combined),
+            sources.get(node.name, {}),
+        )
+        for node in nodes
+    }
+
+
+def _with_peers(
+    environment: Environment, recorded: Mapping[str, str], sources: Sources
+) -> dict[str, str]:
+    """Return the record with the peers' current source addresses. A silent peer keeps its entry."""
+    addresses = {name: address for name, address in recorded.items() if not name.startswith(PEER)}
+    peers = {}
+    for peer in environment.whole.nodes.values():
+        name = f"{PEER}{peer.address}"
+        source = sources.get(peer.address) or recorded.get(name, peer.address)
+        if source != peer.address:
+            peers[name] = source
+    return peers | addresses
 
 
 def _parse_operators(text: str) -> dict[str, str]:
@@ -218,7 +246,7 @@ def rules_for(
     """Return the rules for a node, or None if it needs no firewall. Contacts no machine.
 
     Args:
-        operators: the addresses of the operators' machines.
+        operators: the addresses of the operators' machines, and the peers' other addresses.
         old_ports: additional ports to close.
     """
     allowed = environment.topology.table(Access).allow_from
@@ -234,17 +262,46 @@ def _describe(node: Node, rules: Rules | None) -> str:
     """Describe what the new rules allow, and which networks lose their access."""
     if rules is None:
         return "the firewall is removed"
-    installed = installed_rules(node) or ""
-    names = (name for entry in INSTALLED.findall(installed) for name in entry.split(", "))
-    with suppress(ValueError):  # the file is damaged
-        networks = {*map(ip_network, names)}
-        if lost := [
-            network
-            for network in _without_subnets(networks)
-            if not _is_covered(network, rules.allowed)
-        ]:
-            return f"{rules}; no longer allowed: {', '.join(map(_format_network, lost))}"
+    installed = _installed_networks(node)
+    if lost := [network for network in installed if not _is_covered(network, rules.allowed)]:
+        return f"{rules}; no longer allowed: {', '.join(map(_format_network, lost))}"
     return str(rules)
+
+
+def _installed_networks(node: Node) -> list[Network]:
+    """Return the networks that a node's rules allow; none if the file is missing or damaged."""
+    entries = INSTALLED.findall(installed_rules(node) or "")
+    with suppress(ValueError):
+        return _without_subnets(ip_network(name) for entry in entries for name in entry.split(", "))
+    return []
+
+
+def diagnose(environment: Environment) -> list[Diagnosis]:
+    """Return the peers that a firewall would reject. Their open connections hide that."""
+    if not environment.topology.table(Access).allow_from:
+        return []
+    sources = read_sources(environment)
+    targets = [node for node in environment.server_nodes if node.name in sources]
+    results = run_each(targets, lambda node: [*_rejected(environment, node, sources[node.name])])
+    return [item for result in results.values() if isinstance(result, list) for item in result]
+
+
+def _rejected(environment: Environment, node: Node, sources: Sources) -> Iterator[Diagnosis]:
+    other_sources = {
+        peer.name: source
+        for peer in environment.nodes.values()
+        if (source := sources.get(peer.address, peer.address)) != peer.address
+    }
+    if not other_sources or not (allowed := _installed_networks(node)):
+        return
+    for name, source in other_sources.items():
+        if not _is_covered(ip_network(source), allowed):
+            yield Diagnosis(
+                f"the firewall rejects new connections of {name}, which come from {source}",
+                node=node.name,
+                fix=f"`{CMD} up` admits that address",
+                kind=Kind.FIREWALL,
+            )
 
 
 def _is_covered(network: Network, others: Iterable[Network]) -> bool:
@@ -298,20 +355,22 @@ def installer(node: Node, rules: Rules | None) -> dict[str, bytes]:
     return {**scripts(SCRIPT), **{f"files/{name}": text.encode() for name, text in texts.items()}}
 
 
-def _change(node: Node, rules: Rules | None) -> None:
+def _change(environment: Environment, node: Node, rules: Rules | None) -> None:
     with (
         node.journaled("provision", STEP),
         uploaded(node, SCRIPT, installer(node, rules)) as script,
     ):
         if rules:
-            _replace(node, script, rules)
+            _replace(environment, node, script, rules)
         else:
             script.run("remove")
 
 
-def _replace(node: Node, script: Script, rules: Rules) -> None:
-    """Load new rules, and keep them only if this machine can still reach the node."""
+def _replace(environment: Environment, node: Node, script: Script, rules: Rules) -> None:
+    """Load new rules, and keep them only if this machine and the peers can still connect."""
     files = ("--files", f"{script.folder}/files")
+    needed = (route for route in ports.routes(environment) if route.target == node.name)
+    routes = _open_routes(environment, [route for route in needed if route.port in rules.closed])
     before = _open_ports(node, rules)
     trial = ("--connection", _connection(node), "--seconds", str(ROLLBACK_S))
     try:
@@ -332,7 +391,27 @@ def _replace(node: Node, script: Script, rules: Rules) -> None:
             node=node.name,
             fix=f"the previous rules will be restored within {ROLLBACK_S} s",
         )
+    if blocked := routes - _open_routes(environment, routes):
+        script.run("revert")
+        names = ", ".join(sorted({route.source for route in blocked}))
+        raise RedisHaError(
+            f"{names} could not connect through the new firewall, so the previous rules are back",
+            node=node.name,
+            fix="if those connections pass through NAT, add its address to `access.allow_from`",
+        )
     script.run("keep", *files, "--connection", connection)
+
+
+def _open_routes(environment: Environment, routes: Collection[ports.Route]) -> set[ports.Route]:
+    """Return the routes on which a node can open a new connection."""
+
+    def try_from(peer: Node) -> list[ports.Route]:
+        own = {route.endpoint: route for route in routes if route.source == peer.name}
+        results = ports.try_from(peer, own) if own else {}
+        return [own[target] for target in results if results[target] is ports.Reachability.OPEN]
+
+    by_peer = for_reachable(environment.nodes.values(), try_from)
+    return {route for open_routes in by_peer.values() for route in open_routes}
 
 
 def _open_ports(node: Node, rules: Rules) -> set[int]:

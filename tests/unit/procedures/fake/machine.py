@@ -28,6 +28,8 @@ class Machine:
         faults: what the scripts of drills have left: `network`, `disk`.
         failing: the scripts that fail, by their paths below provision/.
         unwritable: the files that its servers cannot write.
+        disk_fault: `unmounted`, or `hidden` until its Redis stops.
+        source: the address from which it connects.
     """
 
     def __init__(self, world, name, address):
@@ -37,6 +39,7 @@ class Machine:
         self.is_behind = self.has_update = self.is_locked = False
         self.version, self.unwritable = VERSION, []
         self.paused, self.stubborn, self.faults, self.failing = set(), set(), set(), set()
+        self.disk_fault, self.source = "", address
         self.guard_log, self.memory_mib = [], 4096
         self.free_mib, self.written_s = 1000, world.epoch_s
 
@@ -108,4 +111,6 @@ class Machine:
         if process in self.running:
             if program := self.running.pop(process):
                 program.stop()
+            if (process, self.disk_fault) == ("redis", "hidden"):
+                self.disk_fault = ""
             self.world.record(f"{self.name} stop {process}")

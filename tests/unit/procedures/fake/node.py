@@ -98,6 +98,11 @@ class FakeNode(Node):
 
     def _output(self, command):
         match command.argv:
+            case ["bash", "-s", "report", folder, *_]:  # data-disk.sh
+                return [f"{self.machine.disk_fault} {folder}"] if self.machine.disk_fault else []
+            case ["env", _, "ip", *_]:
+                peers = command.stdin.split()[2::3]
+                return [f"{peer} dev eth0 src {self.machine.source} uid 0" for peer in peers]
             case ["bash", "-s", address, port]:  # ping.sh
                 if not (server := self.machine.world.server_at(address, port)):
                     return ["refused"]
@@ -124,8 +129,8 @@ class FakeNode(Node):
             case ["rm", "-rf" | "-f", *paths]:
                 if removed := [path for path in paths if self.machine.remove(path)]:
                     self.machine.record("remove", *removed)
-            case ["mkdir", *_]:
-                pass  # the fake has no empty folders
+            case ["mkdir" | "chown", *_]:
+                pass  # the fake has no empty folders, and no owners
             case words:
                 return self._query(words)
         return ()
@@ -152,6 +157,8 @@ class FakeNode(Node):
                 return self._data_files(note, old_note)
             case ["find", _, "-maxdepth", "2", "-type", "f", "(", "-name", "*.cut", *_]:
                 return [path for path in machine.below(DATA) if path.endswith(".cut")]
+            case ["find", "/etc/systemd/system", *_]:
+                return []  # it has no VPN
             case ["find", *folders, r"%D %s\n"]:
                 paths = (path for folder in folders for path in machine.below(folder.rstrip("/")))
                 return [f"1 {len(machine.files[path])}" for path in paths if ".base." in path]

@@ -236,6 +236,7 @@ SCRIPTS = {
     "redis/load-aof.sh": load_append_only,
     "redis/put-back.sh": put_back,
     "redis/certificate.sh": certificate,
+    "access/ports.sh": lambda *_: (),  # the suites test the connections of peers
     "access/firewall.sh": firewall,
     "redis/leave.sh": leave,
 }

@@ -52,6 +52,9 @@ class Machine:
             raise Unreachable(f"{self.name}: the connection was lost")
         return Output(argv, 0, "")
 
+    def feed(self, _stdin: str, *argv: str, **_: object) -> Output:
+        return Output(argv, 0, "")  # it has no second address
+
     def close(self) -> None:
         self._port += 1
         self.is_lost = self.locks_out and not self.is_lost
@@ -88,6 +91,9 @@ def answers(monkeypatch: pytest.MonkeyPatch) -> dict[str, Reachability]:
     results: dict[str, Reachability] = {}
     monkeypatch.setattr(
         ports, "connect", lambda address, port: results.get(address, Reachability.OPEN)
+    )
+    monkeypatch.setattr(
+        ports, "try_from", lambda _, targets: dict.fromkeys(targets, Reachability.OPEN)
     )
     return results
 
@@ -210,3 +216,15 @@ def test_local_nodes_refuse_the_key(tmp_path: Path) -> None:
         NotApplicable, match=r"^access\.allow_from: local nodes .* no firewall; use"
     ):
         apply(builders.folders(tmp_path, topology))
+
+
+def test_rules_that_block_a_peer_are_reverted_at_once(tmp_path, monkeypatch):
+    def try_from(peer, targets):
+        is_blocked = log and peer.name == "web1"
+        return dict.fromkeys(targets, Reachability.REFUSED if is_blocked else Reachability.OPEN)
+
+    log = []
+    monkeypatch.setattr(ports, "try_from", try_from)
+    with pytest.raises(RedisHaError, match="redis1: web1 could not connect"):
+        apply(machines(tmp_path, log, "192.0.2.0/24")[0])
+    assert log == ["redis1 try 40000", "redis1 revert"]
