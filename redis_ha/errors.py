@@ -1,5 +1,6 @@
 """The errors that abort a command, each with its exit status, and the parts of their messages."""
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -153,6 +154,9 @@ class TimedOut(CheckFailed):
     """A condition was not met before its deadline."""
 
 
+NO_BUS = re.compile(r"Failed to connect to .*bus.*: (No such file|Connection refused)")
+
+
 class CommandFailed(RedisHaError):
     """A command exited with a non-zero status.
 
@@ -166,7 +170,11 @@ class CommandFailed(RedisHaError):
         self.where, self.argv, self.status, self.output = where, argv, status, output
         tail = " | ".join(line.strip() for line in output.strip().splitlines()[-3:])
         problem = f"`{' '.join(argv)}` exited with status {status}: {tail or 'no output'}"
-        super().__init__(problem, node=where)
+        if NO_BUS.search(output):
+            fix = "install the package dbus, and run `sudo systemctl start dbus`"
+            super().__init__("systemctl cannot reach systemd without D-Bus", node=where, fix=fix)
+        else:
+            super().__init__(problem, node=where)
 
 
 class Unwritable(RedisHaError):

@@ -2,6 +2,7 @@
 
 import gc
 import inspect
+import locale
 import os
 import re
 import signal
@@ -430,6 +431,7 @@ def main() -> None:
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         signal.signal(signal.SIGHUP, signal.default_int_handler)
     prepare_streams()
+    _replace_missing_locale()
     gc.set_threshold(GC_OBJECTS)
     try:
         status = _run_tasks()
@@ -441,6 +443,15 @@ def main() -> None:
         status = print_error(RedisHaError(failure.strerror))
         flush_output()  # stderr may be on the same full disk
     sys.exit(status)
+
+
+def _replace_missing_locale() -> None:
+    """Servers on this machine inherit the locale, and Redis 8 exits if it is not installed."""
+    try:
+        locale.setlocale(locale.LC_COLLATE, "")
+    except locale.Error:
+        os.environ.pop("LC_ALL", None)
+        os.environ["LC_COLLATE"] = "C"
 
 
 def _run_tasks() -> int | str | None:

@@ -69,8 +69,8 @@ before it. A list of processes shows only half of it."""
 ANNOUNCE = 'echo "$0$0"; echo "$0$0" >&2; exec "$@"'
 SET_LOCALE = " ".join(["export", *map("=".join, nodes.LOCALE.items())])
 """Runs after sudo, which may load the machine's locale again."""
-UMASK = "umask 022"
-"""For root: servers have to read the files and folders that it makes."""
+SETUP = "umask 022; unset TMPDIR TMP TEMP TEMPDIR"
+"""For root: servers have to read its files, which libpam-tmpdir would put in a private folder."""
 NOT_FOR_ALL_SHELLS = re.compile(r"[\n!\\]")
 """Characters that csh or fish change also between single quotes."""
 DECODE = 'eval "exec $(printf %b "$0")"'
@@ -209,7 +209,7 @@ class SshNode(Node):
 
     def _announced(self, argv: tuple[str, ...], password: str | None, *, sudo: bool) -> str:
         """Return the text of a command that prints `STARTED` first."""
-        before, script = (self._sudo(password), f"{UMASK}; {ANNOUNCE}") if sudo else ((), ANNOUNCE)
+        before, script = (self._sudo(password), f"{SETUP}; {ANNOUNCE}") if sudo else ((), ANNOUNCE)
         return _command_text([*before, "sh", "-c", f"{SET_LOCALE}; {script}", _TOKEN, *argv])
 
     def _result(self, argv: tuple[str, ...], status: int, stdout: str, stderr: str) -> Result:
