@@ -9,7 +9,7 @@ would make the node look up to date, although the writes in between are missing.
 This module runs on nodes before each start of Redis: Python 3.9, and few imports.
 """
 # pathlib would slow each start
-# ruff: noqa: PTH101, PTH105, PTH107, PTH109, PTH110, PTH116, PTH119, PTH123, PTH202
+# ruff: noqa: PTH101, PTH105, PTH107, PTH109, PTH110, PTH116, PTH119, PTH123, PTH202, PTH208
 
 from __future__ import annotations
 
@@ -227,6 +227,8 @@ def _annotations(size: int) -> bytes:
 
 def _save(source: str, start: int, content: bytes | mmap.mmap) -> str:
     """Save removed bytes beside their file, all or none; return the path of the copy."""
+    if earlier := _earlier_copy(source, start, content):
+        return earlier
     path = f"{source}.{time.strftime('%Y-%m-%d-%H%M%S')}-{start}.cut"
     try:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
@@ -238,6 +240,17 @@ def _save(source: str, start: int, content: bytes | mmap.mmap) -> str:
             os.remove(path)
         raise
     return path
+
+
+def _earlier_copy(source: str, start: int, content: bytes | mmap.mmap) -> str:
+    """Return the copy that a failed start has made of these bytes: systemd repeats it for ever."""
+    folder, name = os.path.split(source)
+    for entry in os.listdir(folder):
+        if entry.startswith(f"{name}.") and entry.endswith(f"-{start}.cut"):
+            with suppress(OSError), mapped(f"{folder}/{entry}") as copy, memoryview(copy) as view:
+                if view == content:
+                    return f"{folder}/{entry}"
+    return ""
 
 
 def _print(line: str) -> None:

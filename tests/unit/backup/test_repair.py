@@ -165,6 +165,15 @@ def test_no_start_if_the_writes_after_a_torn_file_cannot_be_saved(full_disk, cap
     assert [file.read_bytes() for file in files] == [BEFORE + ending, LATER]
 
 
+def test_repeated_start_keeps_one_copy_of_the_same_bytes(tmp_path, monkeypatch):
+    (tmp_path / "a.manifest").write_text("file a seq 1 type i\n")
+    for second, ending in enumerate((TORN, TORN, TORN[:-1])):
+        monkeypatch.setattr(repair.time, "strftime", lambda _, second=second: str(second))
+        (tmp_path / "a").write_bytes(BEFORE + ending)
+        repair.mend(str(tmp_path), ".", "a")
+    assert [path.read_bytes() for path in sorted(tmp_path.glob("*.cut"))] == [TORN, TORN[:-1]]
+
+
 def test_full_disk_leaves_no_partial_copy(full_disk):
     assert full_disk.mend(BEFORE + TORN) == (BEFORE, b"")
     assert full_disk.lines[0].endswith("they could not be saved: No space left on device")
