@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Wait until this machine has the addresses that a server listens on. Runs before each start.
 # usage: wait-address.sh FILE   the configuration of the server
-# At boot an address may come late. The server would fail at once, five times, and systemd would give up. With this
-# wait the attempts are further apart than systemd's limit, so they go on until the address is there.
+# At boot an address may come late. Without this wait, the server would fail again and again until then.
 set -euo pipefail
 
 WAIT_S=20

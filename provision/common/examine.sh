@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Check whether Redis can be installed on an existing machine. Changes nothing.
+# Check whether Redis can be installed on an existing machine. Changes nothing but the package lists.
 # usage: examine.sh --ports PORT,... --units UNIT,... [--address ADDRESS] [--all-ports PORT,...] [--scripts yes]
 #   --address    the address on which its servers listen
 #   --all-ports  the ports of all servers in the set, to which this machine's servers connect
@@ -10,6 +10,7 @@
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
 #   enterprise                 a named set cannot be installed on this distribution
+#   product REASON             the machine cannot run the product of the inventory
 #   selinux COMMAND            SELinux would block a server; this command allows what it needs
 set -euo pipefail
 
@@ -17,6 +18,10 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/product.sh"
 
 PORTS=
 UNITS=
@@ -117,12 +122,21 @@ selinux() {
 	fi
 }
 
+# product - only a machine with a server of ours gets the packages
+product() {
+	local obstacle
+	[ -n "$ADDRESS" ] || return 0
+	obstacle=$(product_obstacle)
+	[ -z "$obstacle" ] || echo "product $obstacle"
+}
+
 main() {
 	parse "$@"
 	address
 	echo "clock $(date +%s)"
 	[ -z "$SET_INSTANCE" ] || have apt-get || echo enterprise
 	unwritable
+	product
 	selinux
 	[ -e "$OURS" ] || [ -e "${OURS%/*}/info-period.sh" ] || servers
 }

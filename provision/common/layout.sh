@@ -20,3 +20,4 @@ SET_REDIS_UNITS=redis.service,redis-server.service
 SET_DROP_IN=10-redis-ha.conf
 SET_LABEL=redis-ha
 SET_FIREWALL=redis_ha
+SET_PRODUCT=''

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Functions for the scripts of all roles: parse options, install files, run processes. To be sourced;
-# it also sources lib.sh, layout.sh, packages.sh and services.sh.
+# it also sources lib.sh, layout.sh, packages.sh, product.sh and services.sh.
 #   --files FOLDER           the role's files, below FOLDER/files as below /, and FOLDER/files.list with
 #                            a line for each: PATH MODE OWNER GROUP THEN PROCESSES. THEN is nothing,
 #                            reload or restart, or keep for a file that stays as it is;
@@ -20,6 +20,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/product.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/services.sh"
 

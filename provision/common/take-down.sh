@@ -89,6 +89,8 @@ remove_files() {
 	else
 		rm -rf "$ROOT/etc/redis-commander"
 		find "$ROOT$UNIT_FOLDER" -path '*redis*.service.d/*-redis-ha*.conf' -delete
+		# These copies of Valkey's units would hide those of a Redis that is installed later
+		if have apt-get && runs_valkey; then rm -f "$ROOT$UNIT_FOLDER"/redis-{server,sentinel,sentinel@}.service; fi
 	fi
 	empty_folder "$SET_STATE" replaced
 	# An administrator may have made the link to Python in bin

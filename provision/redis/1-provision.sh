@@ -12,33 +12,48 @@ set -euo pipefail
 NAMED_CONFIGS='/etc/redis-sets/*/redis/*.conf'
 
 packages() {
-	local family
+	local family obstacle
 	if [ -n "$ROOT" ]; then
 		server_program >/dev/null
 		report packages ok
 		return
 	fi
 	family=$(package_family)
-	if [ -n "$SET_INSTANCE" ]; then
-		[ "$family" = apt ] || die "\`instance\` needs Debian or Ubuntu, not Enterprise Linux"
-		require_no_upgrade redis-server
-		# The package's own unit would take port 6379 at the next boot
-		install_idle redis-server.service redis-server redis-tools openssl
-	elif [ "$family" = apt ]; then
-		if compgen -G "$NAMED_CONFIGS" >/dev/null; then require_no_upgrade redis-sentinel; fi
-		install_packages redis-server redis-sentinel redis-tools openssl
-	else
+	[[ -z $SET_INSTANCE || $family == apt ]] || die "\`instance\` needs Debian or Ubuntu, not Enterprise Linux"
+	obstacle=$(product_obstacle)
+	[ -z "$obstacle" ] || die "$obstacle"
+	if [ "$family" != apt ]; then
 		install_enterprise
+	elif [ "$SET_PRODUCT" = valkey ] || runs_valkey; then
+		install_debian valkey
+		name_debian_valkey
+	else
+		install_debian redis
+	fi
+}
+
+# install_debian redis|valkey - a unit of the packages that the set does not use would take its port at the next boot
+install_debian() {
+	if [ -n "$SET_INSTANCE" ]; then
+		require_no_upgrade "$1-server"
+		install_idle "$1-server.service" "$1"-{server,tools} openssl
+		return
+	fi
+	if compgen -G "$NAMED_CONFIGS" >/dev/null; then require_no_upgrade "$1-sentinel"; fi
+	if [ "$1" = valkey ]; then
+		install_idle 'valkey-server.service valkey-sentinel.service' valkey-{server,sentinel,tools} openssl
+	else
+		install_packages redis-{server,sentinel,tools} openssl
 	fi
 }
 
 # require_no_upgrade PACKAGE - refuse if its installation would replace the program of another Redis.
-# That program is in redis-tools, of which each package needs its own version.
+# That program is in redis-tools or valkey-tools, of which each package needs its own version.
 require_no_upgrade() {
-	local newer
-	[ -z "$CHECK" ] && [ -z "$(apt_installed "$1")" ] && apt_knows redis-tools || return 0
-	[ -n "$(apt_installed redis-server redis-sentinel)" ] || return 0
-	newer=$(newer_packages redis-tools)
+	local newer product=${1%-*}
+	[ -z "$CHECK" ] && [ -z "$(apt_installed "$1")" ] && apt_knows "$product-tools" || return 0
+	[ -n "$(apt_installed "$product"-{server,sentinel})" ] || return 0
+	newer=$(newer_packages "$product-tools")
 	[ -z "$newer" ] || die "installing $1 would also upgrade the other Redis on this machine: upgrade that one first"
 }
 

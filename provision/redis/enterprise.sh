@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Install the server on Enterprise Linux: Redis 7 or newer, otherwise Valkey. To be sourced; needs role.sh.
 
-PROGRAM_FOLDER=/usr/bin
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/valkey.sh"
 
 install_enterprise() {
 	local package
@@ -11,10 +12,10 @@ install_enterprise() {
 	add_sentinel_template
 }
 
-# server_package - print the installed package, or else the best one in the repositories
+# server_package - print the chosen or installed package, or else the best one in the repositories
 server_package() {
 	local version
-	if dnf_knows valkey; then
+	if [ "$SET_PRODUCT" = valkey ] || dnf_knows valkey; then
 		echo valkey
 	elif dnf_knows redis || [ -n "$CHECK" ]; then
 		echo redis
@@ -24,6 +25,8 @@ server_package() {
 		version=$(dnf_offer redis) || exit
 		if [[ ${version%%.*} -ge 7 ]]; then
 			echo redis
+		elif [ "$SET_PRODUCT" = redis ]; then
+			die "the repositories have no Redis 7 or newer; add one that has, or remove \`redis.product\`"
 		elif [ -n "$(dnf_offer valkey)" ]; then
 			echo valkey
 		else
@@ -32,18 +35,13 @@ server_package() {
 	fi
 }
 
-# Give Valkey the program and unit names of Redis, so that all other files work unchanged. Its own
-# units stay disabled.
 name_valkey_redis() {
-	local name
 	if [ -e "$UNIT_FOLDER/redis.service" ]; then
 		report valkey ok
 		return
 	fi
 	due valkey || return 0
-	for name in server sentinel cli benchmark check-rdb check-aof; do
-		[ -e "$PROGRAM_FOLDER/redis-$name" ] || quietly ln -sf "valkey-$name" "$PROGRAM_FOLDER/redis-$name"
-	done
+	link_valkey
 	write_unit redis-sentinel redis-sentinel sentinel
 	write_unit redis redis-server redis # last: an interrupted run starts again
 	quietly systemctl daemon-reload
@@ -85,7 +83,8 @@ label_folders() {
 
 # write_unit NAME PROGRAM CONFIGURATION
 write_unit() {
-	writing "$UNIT_FOLDER/$1.service" replace_file "$UNIT_FOLDER/$1.service" /dev/fd/3 -m 644 3<<-UNIT
+	local lines
+	mapfile -t lines <<-UNIT
 		[Unit]
 		Description=$2 with $3.conf
 		After=network-online.target
@@ -102,4 +101,5 @@ write_unit() {
 		[Install]
 		WantedBy=multi-user.target
 	UNIT
+	writing "$UNIT_FOLDER/$1.service" write_line "$UNIT_FOLDER/$1.service" "$(printf '%s\n' "${lines[@]}")"
 }

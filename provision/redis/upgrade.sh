@@ -13,7 +13,7 @@ STREAM=redis:7
 
 package_names() {
 	case $(package_family) in
-	apt) echo redis-tools redis-server redis-sentinel ;;
+	apt) if runs_valkey; then echo valkey-{tools,server,sentinel}; else echo redis-{tools,server,sentinel}; fi ;;
 	dnf) if dnf_knows valkey; then echo valkey; else echo redis; fi ;;
 	esac
 }

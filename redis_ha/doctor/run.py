@@ -55,7 +55,7 @@ _ROLLING = f"remove it, and use `{CMD} restart --rolling`"
 AUTOMATIC = {
     "unattended-upgrades": (
         "upgrades Redis",
-        f'add "redis" to Unattended-Upgrade::Package-Blacklist, {_UPGRADE}',
+        f'add "redis" and "valkey" to Unattended-Upgrade::Package-Blacklist, {_UPGRADE}',
     ),
     "dnf-automatic": (
         "upgrades Redis",

@@ -173,7 +173,7 @@ class Inventory:
         """Return the names that the set has on its nodes."""
         if adopted.is_adopted(self):
             return self.table(adopted.Adopted).layout
-        return Layout.of(self.instance)
+        return replace(Layout.of(self.instance), product=self.redis.product or "")
 
     @property
     def redis_nodes(self) -> tuple[NodeSpec, ...]:

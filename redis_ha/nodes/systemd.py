@@ -19,15 +19,16 @@ SIGNAL = "provision/faults/signal.sh"
 STOP_TIMEOUT = "timed out. Killing"
 """Part of the journal's line about a unit that systemd stopped with SIGKILL."""
 LINES = 200
+STATE = "--property=ActiveState,SubState,NRestarts"
 STARTING = "activating"
 RUNNING = ("active", STARTING, "reloading")
 """The states of a unit that has a process; it is `activating` while it loads its data."""
 RETRY_S = 5
-"""The longest time for which systemd restarts a unit that exits immediately."""
+"""Within this time, a unit that exits immediately reaches the pause between its restarts."""
 LOADS_S = 600
 """`systemctl` waits while a server loads its data. After this time the load must show progress."""
-RESTART_LOOP = 3
-"""A starting unit with this many automatic restarts does not count as running."""
+ATTEMPT_S = 2
+"""An automatic restart that lasts this long counts as running: the server is loading its data."""
 
 
 class SystemdNode(CommandRunner, FailedNode, Protocol):
@@ -75,12 +76,16 @@ class SystemdUnits:
         return unit in self.active(unit)
 
     def active(self, *units: str) -> set[str]:
-        properties = ("--property=ActiveState", "--property=NRestarts")
-        output = self._node.run("systemctl", "show", *properties, *map(self._name, units)).stdout
-        return set(compress(units, map(_is_running, output.split("\n\n"))))
+        command = ("systemctl", "show", STATE, *map(self._name, units))
+        states = poll(
+            lambda: [*map(_parse, self._node.run(*command).stdout.split("\n\n"))],
+            accept=lambda states: not any(map(_is_retrying, states)),
+            timeout_s=ATTEMPT_S,
+        )
+        return set(compress(units, map(_is_running, states)))
 
     def obstacle(self, unit: str) -> str:
-        """Wait for the last automatic restart, and return nothing: the journal has the reason."""
+        """Wait for the end of a failing start, and return nothing: the journal has the reason."""
         command = ("systemctl", "is-active", self._name(unit))
         poll(
             lambda: self._node.run(*command, check=False).stdout,
@@ -147,8 +152,16 @@ class SystemdUnits:
         return unit_files.real_name(self._node, self._processes.named(unit))
 
 
-def _is_running(properties: str) -> bool:
-    values = dict(line.split("=", 1) for line in properties.splitlines())
-    # Timers have no number of restarts.
-    state, restarts = values["ActiveState"], int(values.get("NRestarts", 0))
-    return state in RUNNING and not (state == STARTING and restarts >= RESTART_LOOP)
+def _parse(properties: str) -> dict[str, str]:
+    return dict(line.split("=", 1) for line in properties.splitlines())
+
+
+def _is_running(state: dict[str, str]) -> bool:
+    is_waiting = state.get("SubState", "").startswith("auto-restart")
+    return state["ActiveState"] in RUNNING and not is_waiting
+
+
+def _is_retrying(state: dict[str, str]) -> bool:
+    """Return True during an automatic restart, which may fail in a moment."""
+    has_restarted = state.get("NRestarts", "0") != "0"  # timers have no such number
+    return has_restarted and state["ActiveState"] == STARTING and _is_running(state)

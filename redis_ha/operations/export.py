@@ -38,7 +38,8 @@ class _EmptyNode(SshNode):
     """A machine on which nothing is installed yet. It is never contacted."""
 
     def execute(self, command: Command) -> Result:
-        is_known = command.argv[0] in ("systemctl", "redis-server")  # it has no unit or version
+        # It has no unit, version or VPN.
+        is_known = command.argv[0] in ("systemctl", "redis-server", "find")
         return Result(command.argv, 0 if is_known else 1, "")
 
     def read(self, *paths: str) -> dict[str, str | None]:

@@ -11,7 +11,7 @@ from redis_ha.backup import new_set, source
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, periods, reachable, wait
 from redis_ha.cluster.changing.gate import Intent
-from redis_ha.cluster.judging import processes
+from redis_ha.cluster.judging import data_disks, processes
 from redis_ha.cluster.judging.failover import size_warnings
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient, suspended
@@ -56,7 +56,7 @@ class UpResult:
         service_problems: processes that do not work, and essential roles that failed.
         machine_problems: why existing machines were skipped, by name. None of them runs Redis or a
             Sentinel.
-        remaining: what the operator still has to do after a change of the nodes.
+        remaining: what the operator still has to do, as after a change of the nodes.
     """
 
     snapshot: Snapshot
@@ -165,6 +165,7 @@ def up(
         nodes = _start_nodes(run, file, changes.others, only_required=only_required)
         snapshot = _provision_servers(nodes, file)
         remaining = [*map(str, size_warnings(environment.topology)), *nodes.removal.remaining]
+        remaining += map(str, data_disks.diagnose(nodes.run.environment))
         if only_required:
             new_set.finish(environment)
             return UpResult(snapshot, {}, [], nodes.unusable, remaining)
@@ -187,7 +188,9 @@ def _start_nodes(
     _check_inventory(usable, file)
     with replacement.previous_set(usable.environment) as previous:
         request = _check_running_set(usable, previous, only_required=only_required)
+        left_running = [*application_servers.left_running(usable.environment)] if previous else []
         removal = _change_nodes(usable, previous, changes)
+        removal = replace(removal, remaining=[*removal.remaining, *left_running])
     with suspended():  # a leftover fault may be the reason for a silence
         is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
     started = replace(run, environment=usable.environment.with_handover_of_nodes(), request=request)

@@ -100,6 +100,24 @@ def record_behind(environment: Environment) -> None:
         _write_behind(environment, dict.fromkeys(installed, text) | _read_behind(environment))
 
 
+def left_running(environment: Environment) -> Iterator[str]:
+    """Yield advice for each application server that has left the inventory.
+
+    Its services are not stopped, because its applications may still be using them.
+    """
+    is_existing = isinstance(environment.provider, ExistingMachines)
+    if not is_existing or not (applied := inventory_changes.last_applied(environment)):
+        return
+    places = {*map(records.place, environment.topology.nodes)}
+    for spec in applied.nodes:
+        units = " ".join(process.unit for process in applied.processes(spec))
+        if units and spec not in applied.server_nodes and records.place(spec) not in places:
+            yield (
+                f"{spec.name} has left the inventory, but its services keep running: stop them "
+                f"there with `sudo systemctl disable --now {units}`"
+            )
+
+
 def record_current(environment: Environment, provisioned: Collection[Role]) -> None:
     """Clear the record of application servers on which all roles are now up to date."""
     nodes = _application_servers(environment.whole)

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from redis_ha.cluster.changing import gate, hung, periods, persist, restart, wait
+from redis_ha.cluster.changing import gate, hung, misplaced_data, periods, persist, restart, wait
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.cluster.judging import health, processes, spare
@@ -110,6 +110,8 @@ def provision(
         snapshot = _apply(run, snapshot)
         for server in hung.known(run.environment):
             log(f"warning: {server}")
+    for advice in application_servers.left_running(run.environment):
+        log(advice)
     _record(run)
     return snapshot
 
@@ -229,6 +231,7 @@ def _check_request(
             plan.confirm_impact(environment, role, request.confirm)
     tls.require_support(environment)
     machines.require_checked(environment)
+    misplaced_data.require_state_disk(environment)
     identity.require_no_other_set(environment)
     replacement.require_known_machines(environment, never_confirm)
 

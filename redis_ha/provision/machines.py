@@ -161,6 +161,10 @@ def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
         case ["enterprise"]:
             problem = "`instance` needs Debian or Ubuntu, not Enterprise Linux; nothing was changed"
             return WrongMachine(problem, node=node.name, fix="give this set machines of its own")
+        case ["product", *reason]:
+            problem = f"{' '.join(reason)}; nothing was changed"
+            fix = "correct that, or remove `redis.product` (docs/reference/servers.md#valkey)"
+            return WrongMachine(problem, node=node.name, fix=fix)
         case ["unwritable", folder, *reason]:
             return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
         case ["clock", time_s] if abs(int(time_s) - now_s) > MAX_CLOCK_SKEW_S:

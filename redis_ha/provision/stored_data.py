@@ -8,6 +8,7 @@ from pathlib import PurePosixPath
 from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gaps, gate
 from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.misplaced_data import KEEP_SCRIPT
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.state import Snapshot
@@ -28,7 +29,6 @@ DEFAULT_NAMES = {**FILE_SETTINGS, DUMP: "dump.rdb"}
 UPLOAD_FOLDER = "restore"
 """Holds an uploaded backup in the data directory. Redis and `save_data` both ignore it."""
 STOP_SCRIPT = "provision/redis/stop.sh"
-KEEP_SCRIPT = "provision/redis/keep-data.sh"
 LOAD_SCRIPT = "provision/redis/load-snapshot.sh"
 LOAD_AOF_SCRIPT = "provision/redis/load-aof.sh"
 DAMAGE_STEP = "append-only files"

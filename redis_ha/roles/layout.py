@@ -36,6 +36,7 @@ class Layout:
         drop_in: the name of our drop-in for the unit of a server.
         label: the start of the names of markers, uploads and timers.
         firewall: the name of the firewalld policy, and the start of that of the nftables table.
+        product: the start of the names of the packages; empty if the machine decides.
     """
 
     instance: str = ""
@@ -55,6 +56,7 @@ class Layout:
     drop_in: str = "10-redis-ha.conf"
     label: str = "redis-ha"
     firewall: str = "redis_ha"
+    product: str = ""
 
     @classmethod
     def of(cls, instance: str) -> "Layout":
@@ -93,6 +95,13 @@ class Layout:
     def as_redis(self) -> tuple[str, ...]:
         """Return the prefix with which root runs a command as the user of the servers."""
         return ("setpriv", f"--reuid={self.account}", f"--regid={self.group}", "--init-groups")
+
+    @property
+    def data_mounts(self) -> list[str]:
+        """Return the names that systemd would give to mounts at and above the data directory."""
+        escaped = re.sub(r"[^\w./]", lambda match: f"\\x{ord(match[0]):02x}", self.data)
+        parts = escaped.strip("/").split("/")
+        return [f"{'-'.join(parts[:depth])}.mount" for depth in range(1, len(parts) + 1)]
 
     def unit(self, service: str) -> str:
         """Return the unit of a service, such as `guard` or `sentinel@26380`."""

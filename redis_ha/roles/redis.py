@@ -13,7 +13,7 @@ from redis_ha.roles import aof_repair
 from redis_ha.roles.adopted import Adopted, is_adopted, is_own
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import UNITS as UNIT_FOLDER
-from redis_ha.roles.file import File, Then
+from redis_ha.roles.file import File, Then, in_all
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
@@ -153,6 +153,7 @@ STARTS_HELD = ("--replica-priority", "0", "--masteruser", BLOCKED_USER, "--repli
 UNITS = DEFAULT_LAYOUT.redis_units
 DROP_IN = DEFAULT_LAYOUT.drop_in_of(UNITS[0])
 """On a node, the folder has the real name of the unit."""
+DISK_SCRIPT = "redis/data-disk.sh"
 SHORTEST_LAG_S = 1
 """With this `min-replicas-max-lag`, Redis alone is quick enough to stop a cut-off master."""
 
@@ -196,6 +197,9 @@ class Redis:
     """Names for groups of keys in the table of `./inv memory`, such as `pages = 3/*`."""
     directives: Directives = Field(default_factory=dict)
     """More directives for redis.conf, such as `maxclients = 20000`."""
+    product: Literal["redis", "valkey"] | None = None
+    """The server that `up` installs on new machines. Without the key it is Redis, unless an
+    Enterprise Linux has only Valkey. Local nodes ignore it."""
 
     @property
     def maxmemory_bytes(self) -> int:
@@ -272,6 +276,10 @@ NEWER_DUMP = r"Can't handle .*RDB format version"
 """The error of a server that reads the data of a newer version."""
 DAMAGED_DATA = (
     StartProblem(
+        r"the data disk is not mounted",
+        "mount it, or remove it from /etc/fstab if it is gone; Redis then starts by itself",
+    ),
+    StartProblem(
         r"(append|AOF|DB).*: Permission denied",
         "if Redis was started by hand as root, `{chown} -R --from=root --reference={root}{data} "
         "{root}{data}` on {node} gives the files back to Redis; "
@@ -311,6 +319,12 @@ def address_script(role: str) -> File:
     """Return the script with which the servers of a role wait for their address at boot."""
     path = f"{DEFAULT_LAYOUT.scripts}/{role}-address.sh"
     return File("redis/wait-address.sh", path, mode=0o755, only_machines=True, needed=is_own)
+
+
+def unit_hook(role: str, needed: Callable[[Any], bool] = in_all) -> File:
+    """Return the script that runs before each start and after each stop of a role's servers."""
+    path = f"{DEFAULT_LAYOUT.scripts}/{role}-hook.sh"
+    return File("redis/unit-hook.sh", path, mode=0o755, only_machines=True, needed=needed)
 
 
 def unit_of_instance(name: str, config: str) -> File:
@@ -399,6 +413,8 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     yield from _announcement_contradictions(settings)
     if is_adopted(topology) and settings.appendfsync and "appendfsync" in settings.directives:
         yield Contradiction("redis.directives.appendfsync", "is set by redis.appendfsync")
+    if is_adopted(topology) and settings.product:
+        yield Contradiction("redis.product", "adopted servers keep their packages; remove it")
     if settings.appendfsync == "always" and not settings.is_append_only:
         yield Contradiction("redis.appendfsync", "has no effect with `appendonly no`")
     servers = [node for node in topology.nodes if ROLE.is_on(node)]
@@ -424,6 +440,8 @@ ROLE = Role(
         configuration("adopted/redis.conf.j2", is_adopted),
         *aof_repair.FILES,
         address_script(NAME),
+        unit_hook(NAME),
+        File(DISK_SCRIPT, f"{DEFAULT_LAYOUT.scripts}/data-disk.sh", mode=0o755, only_machines=True),
         unit_of_instance(DEFAULT_LAYOUT.unit("server"), "redis.conf"),
         File("adopted/hold.sh", f"{DEFAULT_LAYOUT.scripts}/hold.sh", mode=0o755, needed=is_adopted),
         File("redis/10-redis-ha.conf.j2", DROP_IN, only_machines=True, needed=is_own),

@@ -7,6 +7,7 @@ from functools import partial
 from typing import cast
 
 from redis_ha.cluster.judging import (
+    data_disks,
     existing,
     guards,
     health,
@@ -31,13 +32,14 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import programs, runtime_drift
+from redis_ha.provision.access import firewall
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.verdict import applied, changes
 from redis_ha.verdict.differences import node_differences
 from redis_ha.verdict.model import Verdict
 from redis_ha.wait import now_s, pause_until
 
-PARALLEL_CHECKS = 8
+PARALLEL_CHECKS = 10
 
 
 def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> Verdict:
@@ -165,6 +167,8 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         checks.append(pool.submit(units.diagnose, environment))
         checks.append(pool.submit(shared_machines.diagnose, environment))
         checks.append(pool.submit(programs.diagnose, environment))
+        rejections = pool.submit(firewall.diagnose, environment)
+        disks = pool.submit(data_disks.diagnose, environment)
         recorded = pool.submit(applied.read, environment)
         snapshot, others = read_snapshot(), releases.result()
         stops = pool.submit(processes.diagnose_stops, environment, snapshot)
@@ -185,7 +189,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         findings = [
             *(finding for finding in found.findings if (finding.kind, finding.node) not in listed),
             *processes.diagnose(states),
-            # systemd gives up after several crashes in a row, and the log may show no cause.
+            *rejections.result(),
             *(_with_start_advice(stop) for stop in stops.result()),
             *(data.alarm for data in replaced.result() if data.is_alarm),
             *(finding for check in checks for finding in check.result()),
@@ -193,7 +197,9 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             *changes.diagnose_rotation(environment),
             *release.diagnose(others),
         ]
+    findings = data_disks.in_place_of_symptoms(disks.result(), findings)
     findings = _with_stopped_guards(findings, states)
+    found = replace(found, obstacles=[*found.obstacles, *rejections.result()])
     found = replace(found, findings=findings, states=states, replaced=replaced.result())
     # The record of another release has that release's defaults.
     return found if others else applied.compare(environment, recorded.result(), found)

@@ -10,6 +10,7 @@ import redis
 
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.changing.deadline import Deadline
+from redis_ha.cluster.judging.data_disks import find_fault
 from redis_ha.cluster.judging.storage import DAMAGE, FREE_SPACE, reported_damage, rewrite_shortage
 from redis_ha.cluster.reading.client import ignoring_refusal, redis_client, send
 from redis_ha.cluster.state import RedisState, Snapshot
@@ -75,12 +76,20 @@ def find_damage(client: redis.Redis, node: Node) -> str:
     while storage.is_appending(info := _persistence(client)):
         report = _guard_report(client)
         damage = _inspect_files(client, node, info, report) or reported_damage(info, report)
-        if not damage:
+        if not damage or _is_hidden(node):
             break
         now = _persistence(client)
         if all(now[field] == info[field] for field in REWRITE_STATE):
             return damage  # otherwise a rewrite has replaced the files while they were read
     return ""
+
+
+def _is_hidden(node: Node) -> bool:
+    """Return True if a mount hides the files. Those that it shows only seem damaged."""
+    with suppress(Unreachable):
+        fault = find_fault(node)
+        return fault is not None and fault.is_mounted
+    return False
 
 
 def repair(client: redis.Redis, node: Node, damage: str, log: Log) -> None:

@@ -2,7 +2,7 @@
 
 1. Find out whether the server answers, is stopped or is silent. Wait for a silent one.
 2. In a rolling change, move the master away, and check that the set can spare the server.
-3. Save its settings, users and data.
+3. Save its settings, users and data. A Redis that is not on its data disk must be a replica.
 4. Let the caller stop or restart it.
 5. In a rolling change, wait until it is back.
 
@@ -18,7 +18,15 @@ from enum import StrEnum
 from functools import partial
 from typing import TypeVar
 
-from redis_ha.cluster.changing import data_files, handover, persist, reachable, switchover, wait
+from redis_ha.cluster.changing import (
+    data_files,
+    handover,
+    misplaced_data,
+    persist,
+    reachable,
+    switchover,
+    wait,
+)
 from redis_ha.cluster.changing.reboot_period import reboot_period
 from redis_ha.cluster.judging import spare
 from redis_ha.cluster.reading import liveness, query
@@ -112,8 +120,9 @@ def at_once(
         stops = [*map(Stop, environment.server_nodes)] if stops is None else stops
         if intent is not Intent.DISCARD:
             for_each(stops, lambda stop: save(environment, stop, intent, log))
+            _check_disks(environment, stops, intent, log)
         if intent in KEEPS_MASTER:
-            handover.keep_roles(environment, [stop.node for stop in stops if stop.has_redis])
+            handover.keep_roles(environment, [stop.node for stop in stops if stop.has_redis], log)
     _log_decision(stops, intent)
 
 
@@ -216,6 +225,11 @@ def _save(environment: Environment, server: Server, intent: Intent, log: Log) ->
     return saved
 
 
+def _check_disks(environment: Environment, stops: Sequence[Stop], intent: Intent, log: Log) -> None:
+    nodes = [stop.node for stop in stops if stop.has_redis]
+    misplaced_data.prepare_stop(environment, nodes, log, restarts=intent is not Intent.REMOVAL)
+
+
 def _prepare_next(
     environment: Environment, intent: Intent, log: Log, stops: Sequence[Stop], way_out: str
 ) -> tuple[Stop, Snapshot]:
@@ -225,6 +239,7 @@ def _prepare_next(
         save(environment, stop, intent, log)
         if _stops_master(stop, before) and _move_master(environment, intent, log, stop, way_out):
             continue
+        _check_disks(environment, [stop], intent, log)
         now = _wait_until_spare(environment, intent, log, stop)
         if spare.master_of(now) == spare.master_of(before):
             return stop, now

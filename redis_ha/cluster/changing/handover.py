@@ -7,23 +7,26 @@ from contextlib import contextmanager, suppress
 from redis_ha.cluster.reading import logs
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import for_each
-from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.errors import CommandFailed, NotApplicable, RedisHaError, Unwritable
 from redis_ha.guard.disk import STAY
 from redis_ha.guard.handover import HandoverResult
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, write_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.handover_switch import is_configured
 from redis_ha.places import CMD
+from redis_ha.providers import Log
 from redis_ha.roles import guard
 from redis_ha.version import Version
 from redis_ha.wait import now_s
 
 DRILLED = {
-    "Redis": ((7, 0), (7, 2), (7, 4), (8, 0), (8, 6), (8, 8)),
-    "Valkey": ((8, 1), (9, 0), (9, 1)),
+    "Redis": ((7, 0, 15), (7, 2, 11), (7, 4, 7), (8, 0, 2), (8, 6, 2), (8, 8, 0)),
+    "Valkey": ((8, 1, 1), (9, 0, 3), (9, 1, 2)),
 }
-"""The versions that have passed the drills of the hand-over. The guard tries it on others too."""
+"""The newest release of each series that has passed the drills of the hand-over. A later patch may
+restrict the messages that it sends to Sentinel. The guard tries it on all versions."""
 LOG_LINES = 200
+STAY_FILE = f"{guard.STATE}/{STAY}"
 
 
 class Aborted(NotApplicable):
@@ -36,8 +39,11 @@ class Aborted(NotApplicable):
 
 def is_drilled(version: Version) -> bool:
     """Return True if the hand-over has been tested with this version of Redis or Valkey."""
-    product, numbers = version.series
-    return numbers in DRILLED.get(product, ())
+    product, series = version.series
+    return any(
+        newest[:2] == series and version.numbers[:3] <= newest
+        for newest in DRILLED.get(product, ())
+    )
 
 
 def request(master: Node, successor: str) -> HandoverResult:
@@ -81,12 +87,16 @@ def declines(environment: Environment, node: Node) -> dict[str, str]:
     }
 
 
-def keep_roles(environment: Environment, nodes: Iterable[Node]) -> None:
+def keep_roles(environment: Environment, nodes: Iterable[Node], log: Log) -> None:
     """Turn the hand-over off for the nodes' current Redis processes, before all servers stop."""
 
     def keep(node: Node) -> None:
-        with suppress(RedisHaError):  # without its Redis, a guard hands nothing over
+        try:
             _keep_role(environment, node)
+        except (CommandFailed, Unwritable) as error:
+            log(f"warning: {error.diagnosis.statement}; its guard may hand over during the stop")
+        except RedisHaError:
+            pass  # without its Redis, a guard hands nothing over
 
     if environment.topology.sentinel.handover:
         for_each([node for node in nodes if node in environment.redis_nodes], keep)
@@ -101,14 +111,10 @@ def turned_off(environment: Environment, node: Node) -> Iterator[None]:
         yield
     finally:
         with suppress(RedisHaError):  # the guard ignores an old file
-            node.run("rm", "-f", _stay(node), sudo=True)
+            node.run("rm", "-f", node.path(STAY_FILE), sudo=True)
 
 
 def _keep_role(environment: Environment, node: Node) -> None:
     with redis_client(environment, node) as client:
         run_id = str(client.info("server")["run_id"])
-    node.feed(run_id, "install", "-D", "-m", "644", "/dev/stdin", _stay(node), sudo=True)
-
-
-def _stay(node: Node) -> str:
-    return node.path(f"{guard.STATE}/{STAY}")
+    write_file(node, STAY_FILE, run_id, "644")

@@ -21,7 +21,7 @@ BOOT_FIXES = {
 """The fix for each state of a unit file that systemd does not start at boot."""
 PACKAGE_FOLDERS = ("/usr/lib/", "/lib/")
 OWN_DESCRIPTION = re.compile(r"redis-(server|sentinel) with \S+\.conf")
-"""Identifies the units that provision/redis/enterprise.sh writes."""
+"""Identifies the units that provision/redis/enterprise.sh and valkey.sh write."""
 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:

@@ -122,6 +122,7 @@ RULES: Mapping[str, Rule] = {
     "redis.restart_grace_s": SHOWN,
     "redis.purposes": SHOWN,
     "redis.directives": Rule(_when_lowered(_durability), record=_without_passwords),
+    "redis.product": SHOWN,
     "sentinel.quorum": Rule(_when_lowered(lambda inventory: inventory.sentinel.quorum)),
     "sentinel.master_name": SHOWN,
     "sentinel.down_after_ms": SHOWN,

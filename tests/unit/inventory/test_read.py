@@ -45,7 +45,7 @@ def test_base_inventory_of_the_cases_is_valid(tmp_path: Path) -> None:
 
 REDIS_KEYS = (
     "appendfsync, databases, directives, maxmemory, maxmemory_policy, min_replicas_max_lag, "
-    "min_replicas_to_write, port, purposes"
+    "min_replicas_to_write, port, product, purposes"
 )
 TOP_KEYS = (
     "access, adopted, backup, client, commander, docker, extends, hosts, instance, local, "

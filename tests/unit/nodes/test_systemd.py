@@ -102,20 +102,26 @@ def test_log_command_reads_the_journal() -> None:
 
 
 @pytest.mark.parametrize(
-    ("state", "restarts", "active"),
+    ("states", "restarts", "active"),
     [
-        ("active", 5, True),
-        ("activating", 1, True),
-        ("activating", 5, False),
-        ("failed", 0, False),
-        ("inactive", 0, False),
+        (["active running"], 5, True),
+        (["activating start"], 0, True),
+        (["activating start"], 5, True),
+        (["activating start", "deactivating stop-post"], 5, False),
+        (["activating auto-restart"], 5, False),
+        (["failed failed"], 0, False),
+        (["inactive dead"], 0, False),
     ],
 )
-def test_unit_is_active_in_these_states(state: str, restarts: int, active: bool) -> None:
+def test_unit_is_active_in_these_states(states, restarts, active, monkeypatch) -> None:
+    monkeypatch.setattr("redis_ha.nodes.systemd.ATTEMPT_S", 0.3)
+    replies = iter(states)
+
     class Answers(RecordingNode):
         def run(self, *argv: str, sudo: bool = False, check: bool = True, **_: object) -> Result:
             super().run(*argv, sudo=sudo, check=check)
-            return Result(argv, 0, f"ActiveState={state}\nNRestarts={restarts}\n")
+            state, step = next(replies, states[-1]).split()
+            return Result(argv, 0, f"ActiveState={state}\nSubState={step}\nNRestarts={restarts}\n")
 
     assert SystemdUnits(Answers(), PROCESSES).is_active("commander") is active
 

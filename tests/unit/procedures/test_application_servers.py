@@ -237,3 +237,19 @@ def test_down_stops_the_servers_and_names_it(fake):
     with pytest.raises(CheckFailed, match=r"^skipped app1; "):
         lifecycle.down(opened(fake))
     assert fake.world.servers() == []
+
+
+def test_removed_server_gets_the_command_that_stops_its_proxy(fake):
+    fake.topology = replace(fake.topology, nodes=fake.topology.nodes[:3])
+    (advice,) = up(fake).remaining
+    assert advice.endswith("`sudo systemctl disable --now redis-proxy.service`")
+    assert up(fake).remaining == []
+
+
+def test_firewall_keeps_the_second_address_of_a_silent_node(fake):
+    fake.machine("redis3").source = "198.51.100.3"
+    assert len(firewall.diagnose(opened(fake))) == 2
+    up(fake)
+    assert firewall.diagnose(opened(fake)) == []
+    firewall.apply(opened(fake).without(["redis3", "app1"]), fake.on_step, fake.log, is_check=False)
+    assert "198.51.100.3" in fake.machine("redis1").text(firewall.RULES[0])

@@ -69,7 +69,8 @@ def test_one_sentinel_allows_no_handover(empty):
 
 
 @pytest.mark.parametrize(
-    ("version", "notes"), [("7.2.11", []), ("8.10.0", ["on, with Redis 8.10.0"])]
+    ("version", "notes"),
+    [("7.2.11", []), ("7.2.12", ["on, with Redis 7.2.12"]), ("8.10.0", ["on, with Redis 8.10.0"])],
 )
 def test_doctor_notes_a_version_that_no_drill_has_passed(with_handover, version, notes):
     snapshot = query.read_snapshot(with_handover.environment)

@@ -16,7 +16,7 @@ from redis_ha.errors import CheckFailed
 from redis_ha.guard.disk import ALARM
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
 from redis_ha.operations import maintenance, rotation, status
-from redis_ha.roles.guard import REPLACED
+from redis_ha.roles.guard import OLDER_DATA, REPLACED
 from tests.unit.builders import kinds
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import connection
@@ -92,6 +92,14 @@ def alarm(fake):
     fake.machine("redis2").files |= {f"{REPLACED}/old": b"", f"{REPLACED}/old{ALARM}": b""}
 
 
+def older_data(fake):
+    fake.machine("redis1").files[OLDER_DATA] = b"set.0.1.1000.master"
+
+
+def disk_fault(fault):
+    return lambda fake: setattr(fake.machine("redis2"), "disk_fault", fault)
+
+
 def cut_file(fake):
     fake.machine("redis2").files["/var/lib/redis/appendonlydir/a.1.incr.aof.23.cut"] = b"*1"
 
@@ -112,6 +120,9 @@ STATES = {
         False,
     ),
     "the master's guard is stopped": (stop("guard", "redis1"), {"unguarded"}, True),
+    "the set has older data": (older_data, {"older_data"}, True),
+    "a disk is not mounted": (disk_fault("unmounted"), {"unmounted_disk"}, True),
+    "a mount hides the files": (disk_fault("hidden"), {"hidden_files"}, True),
     "a machine is off": (power_off, {"down"}, False),
     "a wrong masterauth": (
         set_on("redis3", "masterauth", "x"),

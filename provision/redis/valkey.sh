@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Give Valkey the program and unit names of Redis, so that all other files work unchanged. Its own
+# units stay disabled. To be sourced; needs role.sh.
+
+PACKAGE_UNITS=${PACKAGE_UNITS:-/lib/systemd/system}
+
+# link_valkey - the server comes last, so that an interrupted run starts again
+link_valkey() {
+	local name
+	for name in sentinel cli benchmark check-rdb check-aof server; do
+		[ -e "$PROGRAM_FOLDER/redis-$name" ] || quietly ln -sf "valkey-$name" "$PROGRAM_FOLDER/redis-$name"
+	done
+}
+
+# name_debian_valkey - a named set has units of its own, and needs only the links
+name_debian_valkey() {
+	if runs_valkey && [[ -n $SET_INSTANCE || -e $UNIT_FOLDER/redis-server.service ]]; then
+		report valkey ok
+		return
+	fi
+	due valkey || return 0
+	link_valkey
+	if [ -z "$SET_INSTANCE" ]; then
+		copy_unit sentinel@ sentinel-%i
+		copy_unit sentinel sentinel
+		copy_unit server redis # last: an interrupted run starts again
+		quietly systemctl daemon-reload
+	fi
+	report valkey changed
+}
+
+# copy_unit SERVICE CONFIGURATION - copy a unit of the package, with its sandbox. The description marks it as ours.
+copy_unit() {
+	local text unit=$UNIT_FOLDER/redis-$1.service
+	text=$(sed -E -e '/^(#|Documentation=|Alias=sentinel)/d' -e 's/valkey/redis/g' \
+		-e "s/^Description=.*/Description=redis-${1%@} with $2.conf/" "$PACKAGE_UNITS/valkey-$1.service")
+	writing "$unit" write_line "$unit" "$text"
+}

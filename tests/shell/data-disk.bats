@@ -1,0 +1,38 @@
+#!/usr/bin/env bats
+# shellcheck disable=SC2154,SC2016  # variables of bats and of stubs
+# files/redis/data-disk.sh with stubs for the mounts. The suite `server_shapes` has real ones.
+
+load stubs
+
+setup() {
+	use_stubs
+	script=$BATS_TEST_DIRNAME/../../files/redis/data-disk.sh
+	export UNIT_FOLDER=$BATS_TEST_TMPDIR/units
+	stub findmnt 'printf "%s\n" / none /srv/disk/ /var/lib/red'
+	stub mountpoint 'exit 32'
+	stub systemctl 'echo 0'
+}
+
+@test "other disks do not matter" {
+	bash "$script" require /var/lib/redis guard
+	[ -z "$(bash "$script" report /var/lib/redis redis)" ]
+}
+
+@test "a missing disk refuses the start until it is mounted" {
+	run bash "$script" require /srv/disk/redis guard
+	[ "$status" -eq 1 ]
+	[ "$output" = "Redis must not start: the data disk is not mounted at /srv/disk" ]
+	stub mountpoint 'exit 0'
+	bash "$script" require /srv/disk/redis guard
+}
+
+@test "a link to the disk counts" {
+	ln -s /srv/disk/redis "$BATS_TEST_TMPDIR/data"
+	[ "$(bash "$script" report "$BATS_TEST_TMPDIR/data" redis)" = "unmounted /srv/disk" ]
+}
+
+@test "an enabled mount unit counts" {
+	mkdir -p "$UNIT_FOLDER/multi-user.target.wants"
+	printf '[Mount]\nWhere=/data\n' >"$UNIT_FOLDER/multi-user.target.wants/data.mount"
+	[ "$(bash "$script" report /data redis)" = "unmounted /data" ]
+}
