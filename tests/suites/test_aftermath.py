@@ -32,7 +32,7 @@ pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
 @contextmanager
 def crash(target: Target, times: int = 1) -> Iterator[None]:
-    """Leave the restart to systemd, which gives up after several crashes in a row."""
+    """Leave the restart to systemd, which waits after several crashes in a row."""
     target.apply(kill_units)
     for _ in range(times - 1):
         pause_until(now_s() + 0.5)

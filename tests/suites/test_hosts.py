@@ -1,11 +1,14 @@
 """The provider `hosts`: through a jump host, with a password for sudo, over IPv6."""
 
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
 
 from redis_ha.nodes import audit
+from redis_ha.wait import wait_until
 from tests.contract.inv import Inv
+from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import (
     NAME,
     PASSWORD,
@@ -14,6 +17,8 @@ from tests.suites.support.machines import (
     container,
     docker,
     machines,
+    shell,
+    wait_for_status,
 )
 from tests.suites.support.writes_under_load import LIGHT_LOAD
 
@@ -94,6 +99,40 @@ def test_restart_of_all_servers_at_once_needs_permission(inv: Inv) -> None:
 def test_allowed_drill_loses_no_write(inv: Inv) -> None:
     result = inv("failover", "--confirm", NAME, "--load", str(LIGHT_LOAD))
     assert result.status == 0, result.err
+
+
+def test_redis_waits_for_its_disk_however_late(inv: Inv, machines: Machines) -> None:
+    shell(machines, "systemctl stop redis; cp -a /var/lib/redis /srv/disk")
+    shell(machines, "echo '/srv/disk /var/lib/redis none bind,nofail' >>/etc/fstab")
+    shell(machines, "systemctl daemon-reload; systemctl restart redis-guard redis-sentinel")
+    shell(machines, "! systemctl start redis")
+    assert "redis3: the data disk is not mounted at /var/lib/redis" in inv("status").error
+    wait_until(
+        lambda: int(shell(machines, "systemctl show --property=NRestarts --value redis")) > 5,
+        what="more attempts than systemd's default limit",
+        timeout_s=60,
+    )
+    shell(machines, "mount /var/lib/redis")
+    wait_for_status(inv)
+
+
+def test_firewall_admits_a_second_address(inv: Inv, machines: Machines) -> None:
+    own, peer = (ip_address(machines.addresses[name]) for name in ("server3", "server1"))
+
+    def connect_from(address: object) -> None:
+        device = shell(machines, f"ip route get {peer}").partition(" dev ")[2].split()[0]
+        flags = "nodad preferred_lft 0" if own.version == 6 else ""
+        shell(machines, f"ip address add {address} dev {device} {flags}")
+        shell(machines, f"ip route replace {peer} dev {device} src {address}")
+
+    connect_from(own + 100)
+    machines.inventory('[access]\nallow_from = ["192.0.2.0/24"]\n')
+    assert str(own + 100) in succeeded(inv("up")).err
+    connect_from(own + 101)
+    record = wait_for_status(inv, f"new connections of redis3, which come from {own + 101}")
+    assert not record["failover_ready"]
+    succeeded(inv("up"))
+    wait_for_status(inv)
 
 
 @pytest.mark.night

@@ -22,9 +22,9 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.providers import docker_image, ssh_keys
 from redis_ha.templates import PROJECT
-from redis_ha.wait import wait_until
+from redis_ha.wait import poll, wait_until
 from tests.contract import places
-from tests.contract.inv import Inv
+from tests.contract.inv import Inv, Result
 from tests.manual.reader import Reader
 from tests.suites.support import FILES
 
@@ -212,3 +212,30 @@ def repack(nodes: list[Node], *args: str) -> None:
             node.run("bash", f"{folder}/repack.sh", *args, sudo=True, timeout_s=300)
 
     for_each(nodes, run)
+
+
+def shell(machines: Machines, command: str, name: str = "server3") -> str:
+    """Run a command as root, without the network."""
+    target = container(machines.environment, machines.environment.node(name))
+    return subprocess.check_output(("docker", "exec", target, "bash", "-ec", command), text=True)
+
+
+def reboot(machines: Machines, *names: str) -> None:
+    """Shut machines down and start them again."""
+    nodes = [*map(machines.environment.node, names)]
+    assert docker("restart", *(container(machines.environment, node) for node in nodes))
+    for node in nodes:
+        node.close()
+
+
+def wait_for_status(inv: Inv, text: str = "") -> dict[str, Any]:
+    """Return the record of `status` once it has no problem, or only problems with this text."""
+
+    def is_expected(result: Result) -> bool:
+        if not text:
+            return result.status == 0
+        return result.status == 1 and all(text in line for line in result.record["problems"])
+
+    result = poll(lambda: inv("status", "--json"), accept=is_expected, timeout_s=180, interval_s=2)
+    assert is_expected(result), result.err
+    return result.record

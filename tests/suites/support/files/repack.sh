@@ -11,6 +11,7 @@ set -euo pipefail
 FOLDER=/var/tmp/redis-ha-packages
 SETTINGS=/etc/apt/apt.conf.d/99redis-ha-packages
 NAMES=(redis-tools redis-server redis-sentinel)
+[ ! -e /usr/bin/valkey-server ] || NAMES=("${NAMES[@]/redis/valkey}")
 
 originals() {
 	[ ! -d "$FOLDER/originals" ] || return 0

@@ -1,0 +1,161 @@
+"""Three servers with the traits of ordinary ones. The tests build on each other."""
+
+import re
+
+import pytest
+
+from redis_ha.concurrency import for_each
+from redis_ha.nodes.environment import opened
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests.suites.support import FILES, undo
+from tests.suites.support.local_set import succeeded
+from tests.suites.support.machines import (
+    NAME,
+    USER,
+    machines,
+    reboot,
+    shell,
+    wait_for_status,
+)
+
+__all__ = ["machines"]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1500)]
+SERVERS = ("server1", "server2", "server3")
+TABLES = """
+[backup]
+history_hours = 1
+
+[access]
+tls = true
+"""
+FIREWALL = 'allow_from = ["{prefix}.1"]\n'
+TRAITS = {
+    "server1": ("vpn {prefix}.111", "late_disk", "hardening"),
+    "server2": (
+        "second_address {prefix}.112 {prefix}.212 {prefix}.96/27",
+        "missing_locale",
+        f"chatty_fish {USER}",
+        "own_firewall",
+    ),
+    "server3": ("address {prefix}.113 28", "rust_tools"),
+}
+
+
+@pytest.fixture(scope="module")
+def prefix(machines):
+    return machines.jump.address.rpartition(".")[0]
+
+
+@pytest.fixture(scope="module")
+def inv(machines, prefix):
+    """Return the command for the installed set. SSH keeps using the containers' own addresses."""
+    script = (FILES / "hosts/shape.sh").read_text()
+
+    def shape(node):
+        with node.upload({"shape.sh": script.encode()}) as folder:
+            for trait in ("private_tmpdir", *TRAITS[node.name]):
+                shell(machines, f"bash {folder}/shape.sh {trait.format(prefix=prefix)}", node.name)
+
+    for_each([*map(machines.environment.node, SERVERS)], shape)
+    reboot(machines, *SERVERS)
+    wait_until(
+        lambda: ".113/" in shell(machines, "ip address"), what="the late address", timeout_s=120
+    )
+    machines.accept_host_keys()
+    inv = machines.inventory(TABLES + FIREWALL.format(prefix=prefix), allow='["failover", "down"]')
+    numbers = iter(range(111, 114))
+    text = re.sub(
+        r"(?m)^address = (.+)",
+        lambda match: f'login = {match[1]}\naddress = "{prefix}.{next(numbers)}"',
+        inv.inventory.read_text(),
+    )
+    inv.inventory.write_text(text)
+    succeeded(inv("up"))
+    return inv
+
+
+@pytest.fixture
+def environment(inv):
+    with opened(str(inv.inventory), "hosts") as environment:
+        yield environment
+
+
+@pytest.fixture
+def confirmed(inv, environment):
+    """Write during the test, and check that the master has each confirmed key at its end."""
+    with undo.writing(environment) as keys:
+        undo.wait_for_writes(keys)
+        yield keys
+        undo.wait_for_writes(keys)
+    wait_for_status(inv)
+    with undo.master(environment) as client:
+        assert {*keys} - {*client.keys()} == set()
+        client.delete(*keys)  # the next writer uses the same names
+
+
+def test_reboot_hands_over_before_the_vpn_stops(inv, machines, confirmed):
+    if wait_for_status(inv)["master"] != "redis1":
+        succeeded(inv("switchover", "--to", "redis1"))
+    shell(machines, "systemctl stop wg-quick@office redis-guard redis", "server1")
+    log = shell(machines, "journalctl --output=cat --unit=redis-server --lines=60", "server1")
+    reboot(machines, "server1")
+    assert '"held_s": ' in log
+    wait_for_status(inv)
+
+
+@pytest.mark.parametrize("names", [*([name] for name in SERVERS), SERVERS], ids="+".join)
+def test_reboot_loses_no_write(inv, machines, confirmed, names):
+    reboot(machines, *names)
+    wait_for_status(inv)
+
+
+def test_failover_backup_and_undo(inv, environment, tmp_path):
+    succeeded(inv("failover", "--confirm", NAME, "--load", "0.2"))
+    undo.wait_for_history(environment)
+    with undo.master(environment) as client:
+        client.mset(undo.OLD)
+        assert "warning" not in succeeded(inv("backup", "--to", str(tmp_path))).err
+        client.flushdb()
+    deletions = inv("history", "--json").record["deletions"]
+    (flush,) = (deletion for deletion in deletions if deletion["command"] == "FLUSHDB")
+    succeeded(inv("restore", "--without", flush["id"], "--yes"))
+    with undo.master(environment) as client:
+        assert {*undo.OLD} <= {*client.keys()}
+
+
+def test_rules_that_would_block_a_peer_are_reverted(inv, machines, prefix):
+    narrow = inv.inventory.read_text()
+    inv.inventory.write_text(narrow.replace(f'"{prefix}.1"]', f'"{prefix}.1", "{prefix}.213"]'))
+    succeeded(inv("up"))
+    rule = f"ip daddr {prefix}.111 snat to {prefix}.213"
+    chain = f"chain out {{ type nat hook postrouting priority 0; {rule}; }}"
+    shell(machines, f"ip address add {prefix}.213 dev eth0; nft 'table ip test {{ {chain}; }}'")
+    inv.inventory.write_text(narrow)
+    assert "redis1: redis3 could not connect through the new firewall" in inv("up").error
+    assert f"{prefix}.213" in shell(machines, "nft list ruleset", "server1")
+    shell(machines, "nft delete table ip test")
+    succeeded(inv("up"))
+
+
+def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, confirmed):
+    for name in SERVERS:
+        shell(machines, "cp -a /var/lib/redis /srv/new; mount --bind /srv/new /var/lib/redis", name)
+    assert len(wait_for_status(inv, "a mount hides the files")["problems"]) == 3
+    assert "Redis was left running" in inv("down", "--confirm", NAME).error
+    for name in SERVERS:
+        shell(machines, "echo '/srv/new /var/lib/redis none bind,nofail' >/etc/fstab", name)
+    succeeded(inv("restart", "--rolling"))
+    for name in SERVERS:
+        shell(machines, "ls /srv/new/appendonlydir.replaced-*/*.manifest", name)
+
+
+def test_older_data_raise_the_alarm_and_block_no_write(inv, machines, environment):
+    with undo.writing(environment) as keys:
+        for name in SERVERS:
+            shell(machines, "cp -a /var/lib/redis /srv/old; sed -i s/new/old/ /etc/fstab", name)
+        pause_until(now_s() + 15)
+        reboot(machines, *SERVERS)
+        wait_for_status(inv, "has resumed with older data")
+        undo.wait_for_writes(keys)
+    succeeded(inv("heal", "--acknowledge"))
+    succeeded(inv("status"))
