@@ -241,6 +241,7 @@ def test_down_stops_the_servers_and_names_it(fake):
 
 def test_removed_server_gets_the_command_that_stops_its_proxy(fake):
     fake.topology = replace(fake.topology, nodes=fake.topology.nodes[:3])
+    fake.machine("app1").is_reachable = True
     (advice,) = up(fake).remaining
     assert advice.endswith("`sudo systemctl disable --now redis-proxy.service`")
     assert up(fake).remaining == []

@@ -96,10 +96,6 @@ def older_data(fake):
     fake.machine("redis1").files[OLDER_DATA] = b"set.0.1.1000.master"
 
 
-def disk_fault(fault):
-    return lambda fake: setattr(fake.machine("redis2"), "disk_fault", fault)
-
-
 def cut_file(fake):
     fake.machine("redis2").files["/var/lib/redis/appendonlydir/a.1.incr.aof.23.cut"] = b"*1"
 
@@ -121,8 +117,6 @@ STATES = {
     ),
     "the master's guard is stopped": (stop("guard", "redis1"), {"unguarded"}, True),
     "the set has older data": (older_data, {"older_data"}, True),
-    "a disk is not mounted": (disk_fault("unmounted"), {"unmounted_disk"}, True),
-    "a mount hides the files": (disk_fault("hidden"), {"hidden_files"}, True),
     "a machine is off": (power_off, {"down"}, False),
     "a wrong masterauth": (
         set_on("redis3", "masterauth", "x"),

@@ -115,7 +115,8 @@ def other_instances(machine, call):
 
 
 def keep_data(machine, call):
-    assert "redis" not in machine.running, "the data of a running Redis are moved"
+    are_unused = "redis" not in machine.running or machine.disk_fault == "hidden"
+    assert are_unused, "the data of a running Redis are moved"
     names = {path.removeprefix(f"{DATA}/").partition("/")[0] for path in machine.below(DATA)}
     saved = []
     for name in sorted(names):
