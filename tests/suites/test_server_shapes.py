@@ -1,12 +1,16 @@
 """Three servers with the traits of ordinary ones. The tests build on each other."""
 
 import re
+import shlex
+import subprocess
 
 import pytest
 
 from redis_ha.concurrency import for_each
 from redis_ha.nodes.environment import opened
 from redis_ha.wait import now_s, pause_until, wait_until
+from tests.contract.inv import COMMAND
+from tests.manual.reader import blocks, steps
 from tests.suites.support import FILES, undo
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import (
@@ -17,6 +21,7 @@ from tests.suites.support.machines import (
     shell,
     wait_for_status,
 )
+from tests.unit.docs.pages import page
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1500)]
@@ -159,3 +164,22 @@ def test_older_data_raise_the_alarm_and_block_no_write(inv, machines, environmen
         undo.wait_for_writes(keys)
     succeeded(inv("heal", "--acknowledge"))
     succeeded(inv("status"))
+
+
+def test_manual_finds_the_keys_in_hidden_files(inv, machines, tmp_path):
+    manual = page("docs/lost-data.md")
+    succeeded(inv("connect", "--", "SET", "order:7", "paid"))
+    shell(machines, "cp -a /var/lib/redis/appendonlydir /tmp/with-order", "server2")
+    succeeded(inv("connect", "--", "DEL", "order:7"))
+    load, compare = blocks(manual, "sh")
+    load = load.replace("/var/lib/redis/appendonlydir.replaced-DATE", "/tmp/with-order")
+    shell(machines, load, "server2")
+    (tmp_path / "kept.txt").write_text(shell(machines, "cat kept.txt", "server2"))
+    compare = compare.replace("./inv connect", shlex.join([*COMMAND, "connect", *inv.options]))
+    assert subprocess.check_output(("bash", "-ec", compare), cwd=tmp_path) == b"order:7\n"
+    below_mount = steps(manual)[0].command
+    shell(
+        machines,
+        f"{below_mount}; ls /var/tmp/hidden/appendonlydir; mountpoint /var/lib/redis",
+        "server2",
+    )
