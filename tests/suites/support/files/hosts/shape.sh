@@ -58,7 +58,6 @@ chatty_fish() {
 own_firewall() {
 	install_packages ufw
 	ufw allow 22,6379,26379/tcp
-	sed -i 's/^IPV6=.*/IPV6=no/' /etc/default/ufw
 	ufw logging off
 	ufw --force enable
 }
