@@ -3,18 +3,23 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+from unittest.mock import patch
 
 from redis_ha import state
 from redis_ha.backup import restore
 from redis_ha.backup.rdb import BackupFile
+from redis_ha.cluster.changing import restart
 from redis_ha.encryption import Key
 from redis_ha.inventory.access import Access
-from redis_ha.operations import lifecycle, renewal, rotation
-from redis_ha.provision import uninstall, upgrade
+from redis_ha.nodes.environment import Environment
+from redis_ha.operations import lifecycle, maintenance, renewal, rotation, status
+from redis_ha.provision import replacement, uninstall, upgrade
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
-from tests.unit.procedures.fake.fake_set import FakeSet, three_nodes
+from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet, three_nodes
+from tests.unit.procedures.state_folders import lose_folder, recover
+from tests.unit.procedures.steps import stop, up
 
 
 def check(fake):
@@ -91,6 +96,40 @@ def with_updates(fake):
         machine.has_update = True
 
 
+def without_state_folder(fake):
+    lose_folder(sets.with_users(fake))
+
+
+def with_stopped_replica(fake):
+    sets.with_one_password(fake).machine("redis3").stop("redis")
+    fake.forget_events()
+
+
+def without_master(fake):
+    stop(sets.with_one_password(fake))
+    fake.forget_events()
+
+
+def maintain_master(fake):
+    maintenance.begin(fake.environment, "redis1", fake.log)
+    maintenance.end(fake.environment, "redis1")
+
+
+def with_replaced_master(fake):
+    up(sets.with_one_password(fake))
+    first, *others = fake.topology.nodes
+    fake.topology = replace(fake.topology, nodes=(replace(first, name="redis4", host=14), *others))
+    fake.forget_events()
+
+
+def up_on_existing_machines(fake):
+    with (
+        patch.object(replacement, "ExistingMachines", FakeProvider),
+        patch.object(Environment, "with_inventory", lambda old, new: fake.open(new, old.folder)),
+    ):
+        up(fake)
+
+
 def with_redis(**settings):
     return (replace(three_nodes().redis, **settings),)
 
@@ -129,4 +168,14 @@ PROCEDURES = {
     "adoption": Procedure(sets.foreign, adopt_and_provision, check=None),
     "first provision of adopted servers": Procedure(just_adopted),
     "leave": Procedure(sets.adopted, leave, check=partial(leave, is_check=True)),
+    "removal": Procedure(with_replaced_master, up_on_existing_machines, check=None),
+    "restart of all": Procedure(
+        sets.with_one_password, lambda fake: restart.restart_all(fake.environment), check=None
+    ),
+    "recovery of secrets": Procedure(without_state_folder, recover, check=None),
+    "heal": Procedure(
+        with_stopped_replica, lambda fake: status.heal(fake.environment, fake.log), check=None
+    ),
+    "maintenance": Procedure(sets.with_one_password, maintain_master, check=None),
+    "chosen data": Procedure(without_master, partial(FakeSet.provision, data_from="redis2")),
 }

@@ -36,6 +36,9 @@ LONG = (
     "rotation of users",
     "rotation of one password",
     "new CA",
+    "removal",
+    "restart of all",
+    "recovery of secrets",
 )
 WITH_CHECK = {name: procedure for name, procedure in PROCEDURES.items() if procedure.check}
 
