@@ -37,7 +37,8 @@ class Call:
 
 @contextmanager
 def timed(where: str, command: str) -> Iterator[Call]:
-    """Log the duration and the outcome of a command."""
+    """Log the start of a command, and then its duration and its outcome."""
+    logger.debug("%s: %s: started", where, command, stacklevel=3)
     call, start_s = Call(), time.perf_counter()
     try:
         yield call

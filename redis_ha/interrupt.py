@@ -9,6 +9,19 @@ End = Callable[[], object]
 _thread = threading.local()
 _ends: dict[object, End] = {}
 _is_interrupted = threading.Event()
+_was_requested = False
+
+
+def on_signal(*_: object) -> None:
+    """Handle Ctrl-C as Python does, and remember it."""
+    global _was_requested  # noqa: PLW0603 - a signal handler must not take the lock of an event
+    _was_requested = True
+    raise KeyboardInterrupt
+
+
+def was_requested() -> bool:
+    """Return True once the user has pressed Ctrl-C, so that the cleanup skips silent machines."""
+    return _was_requested
 
 
 @contextmanager

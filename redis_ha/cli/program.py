@@ -22,7 +22,7 @@ from invoke.runners import normalize_hide
 from invoke.tasks import Task
 from invoke.util import helpline
 
-from redis_ha import debug, roles, source_version
+from redis_ha import debug, interrupt, roles, source_version
 from redis_ha.cli import parser, suggestions
 from redis_ha.cli.chain import Chain, Step
 from redis_ha.cli.output import error_text, note
@@ -427,9 +427,10 @@ def main() -> None:
     """Run the tasks of the command line."""
     # SIGTERM and SIGHUP (a cancelled job, `timeout`, a closed terminal) act like Ctrl-C, after
     # which a drill reverts its fault. `nohup` ignores SIGHUP; that stays.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, interrupt.on_signal)
+    for number in (signal.SIGINT, signal.SIGHUP):
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, interrupt.on_signal)
     prepare_streams()
     _replace_missing_locale()
     gc.set_threshold(GC_OBJECTS)

@@ -199,7 +199,7 @@ class EnvironmentOptions:
         """
         from redis_ha.nodes import echo
         from redis_ha.nodes.environment import opened  # slow to import, and `--list` needs none
-        from redis_ha.providers import ExistingMachines
+        from redis_ha.providers import ExistingMachines, routes
 
         with (
             opened(self.inventory, self.provider) as environment,
@@ -213,6 +213,10 @@ class EnvironmentOptions:
             note(f"provider: {environment.choice.name} ({environment.choice.why})")
             try:
                 yield environment
+            except (RedisHaError, Exit):
+                if obstacle := routes.obstacle():
+                    note(obstacle)
+                raise
             finally:
                 if isinstance(environment.provider, ExistingMachines):
                     for problem in environment.provider.problems.values():

@@ -1,6 +1,6 @@
 """The lock and the log of changes on existing machines, which several operators share.
 
-One process on each machine holds the lock and writes the log. It ends with the SSH connection.
+One process on each machine holds the lock and writes the log. `lease` keeps it alive.
 """
 
 import getpass
@@ -14,21 +14,17 @@ from typing import TYPE_CHECKING, cast
 from redis_ha.concurrency import run_each
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
 from redis_ha.journal import command_line
-from redis_ha.nodes import Node
-from redis_ha.places import PROJECT
-from redis_ha.text import last_line, printable
+from redis_ha.nodes import Node, lease
+from redis_ha.nodes.lease import Claim, Lease, Unlockable
+from redis_ha.text import printable
 
 if TYPE_CHECKING:
     from redis_ha.nodes.ssh import SshNode
-    from redis_ha.providers.ssh_login import Stream
 
-SCRIPT = PROJECT / "provision/hosts/lock.sh"
 LOCK, LOG = "/run/redis-ha.lock", "/var/log/redis-ha.log"
-RELEASE_S = 5
 RESULTS = ("not ended", "connection lost", "interrupted", "failed", "ok")
 """If nodes disagree, the later one counts: the other node missed the end of the command."""
-_held: dict[str, "Stream"] = {}
-"""The locks of this process, by node."""
+CHANGED = "changed so far:"
 
 
 @contextmanager
@@ -36,29 +32,54 @@ def locked(nodes: Sequence[Node]) -> Iterator[None]:
     """Lock all machines that answer, and log this command there.
 
     Raises:
-        RedisHaError: another command has locked a machine.
+        RedisHaError: another command has locked a machine, or did so while this one was cut off.
         CheckFailed: no machine answers.
     """
     result = "failed"
     try:
         _lock_all(nodes)
-        yield
+        with _reporting_loss():
+            yield
         result = "ok"
     except KeyboardInterrupt:
         result = "interrupted"
         raise
     finally:
-        for node in nodes:
-            if stream := _held.pop(node.name, None):
-                _release(stream, result)
-                cast("SshNode", node).keep_open(None)
+        leases = [*lease.held.values()]
+        lease.held.clear()
+        run_each(leases, lambda held: held.release(result))
+
+
+@contextmanager
+def _reporting_loss() -> Iterator[None]:
+    """After a lost connection, add to an error how far the command got."""
+    try:
+        yield
+        if refusal := lease.refusal():  # an optional step may have ignored it
+            raise RedisHaError(refusal)
+    except RedisHaError as error:
+        leases = lease.held.values()
+        if refusal := lease.refusal():  # it is the cause of any other error
+            raise RedisHaError(refusal, details=_changes()) from error
+        if lost := ", ".join(held.name for held in leases if held.was_lost):
+            advice = f"the connection to {lost} was lost; once it is back, repeat the command"
+            changes = [] if CHANGED in error.details else _changes()
+            error.details = [*error.details, *changes, advice]
+        raise
+
+
+def _changes() -> list[str]:
+    steps = {held.name: ", ".join(dict.fromkeys(held.changes)) for held in lease.held.values()}
+    lines = [f"  {node}: {names}" for node, names in steps.items() if names]
+    return [CHANGED, *lines] if lines else []
 
 
 def log_change(node: str, step: str) -> None:
     """Log a step that has changed a node, if this process has locked it."""
-    if stream := _held.get(node):
-        with suppress(OSError, EOFError):
-            stream.sendall(f"changed\t{printable(step)}\n".encode())
+    for held in lease.held.values():
+        if held.name == node:
+            held.changes.append(step)
+            held.log("changed", printable(step))
 
 
 def operator() -> str:
@@ -70,41 +91,25 @@ def _lock_all(nodes: Sequence[Node]) -> None:
     time = datetime.now(UTC).isoformat(timespec="microseconds")
     # All sets of a machine share the lock and the log.
     instance = next((f" # {node.layout.instance}" for node in nodes if node.layout.instance), "")
-    facts = (time, operator(), printable(command_line() + instance))
-    results = run_each(nodes, lambda node: _lock(cast("SshNode", node), facts))
+    claim = Claim(LOCK, LOG, time, operator(), printable(command_line() + instance))
+    lease.held.update({node.address: Lease(cast("SshNode", node), claim) for node in nodes})
+    results = run_each(lease.held.values(), _take)
     errors = [error for error in results.values() if error]
     for error in errors:
         if not isinstance(error, Unreachable):
+            for held in lease.held.values():
+                held.log("refused", "")
             raise error
-    if errors and not _held:
+    if errors and len(errors) == len(nodes):
         raise CheckFailed("; ".join(map(str, errors)))
+    for node in nodes:
+        if isinstance(results[node.name], Unlockable):  # the other machines' locks have to do
+            lease.held.pop(node.address).release("failed")
 
 
-def _lock(node: "SshNode", facts: Sequence[str]) -> None:
-    stream = node.start("bash", "-s", LOCK, LOG, *facts, sudo=True)
-    with suppress(OSError, EOFError):  # the output gives the reason
-        stream.sendall(SCRIPT.read_bytes())
-    reason = "no answer"
-    with suppress(TimeoutError):
-        for line in stream.makefile("r"):  # a login shell may print lines first
-            if line == "locked\n":
-                _held[node.name] = stream
-                node.keep_open(stream)
-                return
-            if line.startswith("held "):
-                holder = line.removeprefix("held ").strip()
-                raise RedisHaError(
-                    f"is locked: {holder}", server=node.name, fix="wait for that command to finish"
-                )
-        reason = last_line(stream.makefile_stderr("rb").read().decode(errors="replace"))
-    stream.close()
-    raise Unreachable(f"cannot lock {LOCK}: {reason}", node=node.name)
-
-
-def _release(stream: "Stream", result: str) -> None:
-    with suppress(OSError, EOFError), stream:
-        stream.sendall(f"result\t{result}\n".encode())
-        stream.status_event.wait(RELEASE_S)
+def _take(held: Lease) -> None:
+    held.keep()  # a machine that does not answer now is locked when it does
+    held.require()
 
 
 @dataclass

@@ -9,13 +9,13 @@ NEGATIVE = range(1, 5)
 """The exit statuses with which programs say no. Higher ones come from a timeout or a signal."""
 
 
-def listing(node: Node, program: str, *args: str) -> list[str]:
-    """Return the lines of a program such as `ls` or `find`, run as root. Paths may be missing.
+def listing(node: Node, program: str, *args: str, sudo: bool = True) -> list[str]:
+    """Return the lines of a program such as `ls` or `find`. Paths may be missing.
 
     Raises:
         CommandFailed: it fails for another reason.
     """
-    result = node.run(program, *args, sudo=True, check=False)
+    result = node.run(program, *args, sudo=sudo, check=False)
     errors = result.stderr.splitlines()
     are_harmless = all(any(text in error for text in HARMLESS) for error in errors)
     if not (result.status in NEGATIVE and errors and are_harmless):

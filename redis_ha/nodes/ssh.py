@@ -8,25 +8,28 @@ import shutil
 import socket
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from copy import copy
 from dataclasses import replace
 from functools import partial
 from secrets import token_hex
 from typing import IO, cast
 
-from fabric import Config, Connection
+from fabric import Config, Connection, Remote
 from invoke.config import Config as InvokeConfig
-from invoke.exceptions import CommandTimedOut, Failure, ResponseNotAccepted
+from invoke.exceptions import CommandTimedOut, Failure, ResponseNotAccepted, ThreadException
 from invoke.watchers import StreamWatcher
 
 from redis_ha import debug, interrupt, nodes, proc
 from redis_ha.archive import Entry, tar, untar
 from redis_ha.concurrency import Once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
-from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units, echo
+from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units, echo, facts, lease
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
+from redis_ha.providers.routes import NO_FORWARDING
 from redis_ha.providers.ssh_login import Stream, connection_errors
+from redis_ha.providers.ssh_transport import LASTING, WatchedTransport
 from redis_ha.roles.process import Processes
 from redis_ha.text import endpoint, last_line
 from redis_ha.wait import poll, wait_until
@@ -120,6 +123,20 @@ class _Lines(io.TextIOBase):
         return len(text)
 
 
+class _Connection(Connection):  # type: ignore[misc]
+    def open(self) -> None:
+        """Never log in: after a lost connection, Fabric would accept any host key."""
+
+
+class _Runner(Remote):  # type: ignore[misc]
+    def wait(self) -> None:
+        """Return as soon as the command exits; Invoke would finish its sleep first."""
+        if self.using_pty:
+            self.channel.set_name(LASTING)
+        while not (self.channel.status_event.wait(self.input_sleep) or self.has_dead_threads):
+            pass
+
+
 class SshNode(Node):
     """Runs all commands through one SSH connection."""
 
@@ -141,7 +158,8 @@ class SshNode(Node):
 
     def _create_connection(self) -> Connection:
         # Without the user's SSH configuration: the login has what is needed of it.
-        return Connection(self._ssh.address, config=Config(runtime_ssh_path=os.devnull))
+        config = Config({"runners": {"remote": _Runner}}, runtime_ssh_path=os.devnull)
+        return _Connection(self._ssh.address, config=config)
 
     def connection(self, config: InvokeConfig) -> Connection:
         """Return a connection for the user's own commands, with the flags given to Invoke."""
@@ -156,25 +174,37 @@ class SshNode(Node):
         return connection
 
     def execute(self, command: Command) -> Result:
-        return self._execute(command, _decode)
+        return self._execute(command, _decode, lease.held.get(self.address))
 
-    def _execute(self, command: Command, decode: Callable[[str], str]) -> Result:
+    def _execute(
+        self, command: Command, decode: Callable[[str], str], held: lease.Lease | None = None
+    ) -> Result:
         with debug.timed(self.name, debug.program(command.argv)) as call:
-            result = self._run_command(command, decode)
+            result = self._run_command(command, decode, held)
             call.outcome = f"status {result.status}"
-            return result
+        if held and last_line(result.stderr) == lease.EXPIRED:  # so the command has not started
+            held.expire()
+            held.require()
+            problem = f"the lock ended before `{debug.program(command.argv)}` could start"
+            raise RedisHaError(problem, node=self.name)
+        return result
 
-    def _run_command(self, command: Command, decode: Callable[[str], str]) -> Result:
+    def _run_command(
+        self, command: Command, decode: Callable[[str], str], held: lease.Lease | None
+    ) -> Result:
         has_sudo = command.argv[: len(SUDO)] == SUDO
         argv = command.argv[len(SUDO) :] if has_sudo else command.argv
         is_root = command.sudo or has_sudo
         # `timeout` ends the command on the node as well.
-        limited = ("timeout", f"{command.timeout_s:g}", *argv)
+        limited: tuple[str, ...] = ("timeout", f"{command.timeout_s:g}", *argv)
+        end = partial(self._end, " ".join(limited), sudo=is_root)
+        echo.report(self.name, limited if command.stdin else argv, sudo=is_root)
+        if held and is_root:
+            # A command that reads our input would wait for a vanished operator for hours.
+            limited = held.guarded(limited, debug.program(argv), keeps_lock=not command.stdin)
         if command.stdin:
             fed = self._run_with_input(command.stdin, limited, is_root, command.timeout_s + GRACE_S)
             return replace(fed, argv=command.argv)
-        echo.report(self.name, argv, sudo=is_root)
-        end = partial(self._end, " ".join(limited), sudo=is_root)
         with (
             connection_errors(self.name, self._ssh),
             self._session.free_channel(),
@@ -201,11 +231,19 @@ class SshNode(Node):
                 raise CommandFailed(self.name, command.argv, proc.LATE, reason) from None
             except Failure:
                 raise self._refusal() from None
+            except ThreadException as error:  # the password of sudo was being sent
+                if not _has_closed(transport):
+                    raise
+                raise self._loss(argv) from error
         # A command that was killed by a signal has no exit status either.
-        if result.exited < 0 and poll(lambda: not transport.is_active(), timeout_s=CLOSE_S):
-            raise Unreachable("the connection was lost during a command", node=self.name)
+        if result.exited < 0 and _has_closed(transport):
+            raise self._loss(argv)
         outputs = decode(result.stdout), _decode(result.stderr)
         return self._result(command.argv, result.exited, *outputs)
+
+    def _loss(self, argv: tuple[str, ...]) -> Unreachable:
+        unknown = f"the result of `{debug.program(argv)}` is unknown"
+        return Unreachable(f"the connection was lost during a command; {unknown}", node=self.name)
 
     def _announced(self, argv: tuple[str, ...], password: str | None, *, sudo: bool) -> str:
         """Return the text of a command that prints `STARTED` first."""
@@ -248,11 +286,15 @@ class SshNode(Node):
             Unreachable: the node does not accept commands, or sudo refuses.
         """
         echo.report(self.name, argv, sudo=sudo)
+        with debug.timed(self.name, debug.program(argv)):
+            return self._start(argv, sudo=sudo)
+
+    def _start(self, argv: tuple[str, ...], *, sudo: bool) -> Stream:
         with connection_errors(self.name, self._ssh), ExitStack() as on_error:
             password = self._session.sudo_password if sudo else None
             text = self._announced(argv, password, sudo=sudo)
             transport = self._session.transport()
-            stream = on_error.enter_context(transport.open_session(timeout=UPLOAD_TIMEOUT_S))
+            stream = on_error.enter_context(transport.open_session())
             stream.settimeout(UPLOAD_TIMEOUT_S)
             stream.exec_command(text)
             if password:
@@ -274,13 +316,16 @@ class SshNode(Node):
     def keep_open(self, stream: Stream | None) -> None:
         """Keep this command's connection across `close`, which the firewall's login test calls."""
         self._session.kept = stream.get_transport() if stream else None
+        if stream:
+            stream.set_name(LASTING)
 
     def _answer_sudo(self, stream: Stream, password: str) -> None:
         """Send the password if sudo asks for it, and wait until the command runs."""
         output = ""
         while not STARTED.search(output):
             if not (byte := stream.recv_stderr(1)):
-                raise Unreachable(last_line(_decode(output).replace(PROMPT, "")), node=self.name)
+                reason = _decode(output).replace(PROMPT, "") or "the connection was lost"
+                raise Unreachable(last_line(reason), node=self.name)
             output += byte.decode(BYTES)
             if output.count(PROMPT) > 1:
                 raise self._refusal()
@@ -289,9 +334,13 @@ class SshNode(Node):
 
     def _end(self, command_line: str, *, sudo: bool) -> None:
         """Send SIGTERM to a command of another thread, and to all processes that it has started."""
-        with suppress(RedisHaError):
-            pattern = f"^{re.escape(command_line)}"
-            self.run("pkill", "--full", pattern, sudo=sudo, check=False, timeout_s=END_S)
+        command = Command(("pkill", "--full", f"^{re.escape(command_line)}"), sudo, END_S)
+        with suppress(RedisHaError), ExitStack() as cleanup:
+            node = copy(self)
+            if self._session.is_limited:  # that command may occupy the last channel
+                node._session, node._fabric = ssh_login.Session(self._ssh), Once()
+                cleanup.callback(node.close)
+            node._execute(command, _decode)
 
     def path(self, absolute: str) -> str:
         return self.layout.path(absolute)
@@ -315,22 +364,37 @@ class SshNode(Node):
         folder = f"{UPLOADS}/{name}"
         entries = {name: Entry(None, 0o700)}
         entries |= {f"{name}/{path}": Entry(content) for path, content in files.items()}
-        with self.journaled("upload", folder), ExitStack() as cleanup:
-            cleanup.callback(self._remove_upload, folder)
+        with self._removing(folder):
             # -m: file times by the node's clock, as the search for old uploads needs them.
             # -i: read to the end. OpenSSH closes the connection if input arrives after the command.
             content = partial(shutil.copyfileobj, tar(entries), length=CHUNK)
-            result = self._run_with_input(content, ("tar", "-xmif", "-", "-C", UPLOADS))
+            unpack = ("tar", "-xmif", "-", "-C", UPLOADS)
+            echo.report(self.name, unpack)
+            with debug.timed(self.name, "upload"):
+                result = self._run_with_input(content, unpack)
             if not result.ok:
                 raise Unwritable(self.name, UPLOADS, result.stderr)
             yield folder
+
+    @contextmanager
+    def _removing(self, folder: str) -> Iterator[None]:
+        with self.journaled("upload", folder):
+            try:
+                yield
+            except BaseException:
+                with suppress(RedisHaError):  # it must not hide the first error
+                    self._remove_upload(folder)
+                raise
+            self._remove_upload(folder)
 
     def _remove_upload(self, folder: str) -> None:
         """Remove an upload and old ones; only the upload itself if sudo asks for a password.
 
         Checking a password takes the machine as long as a whole command.
         """
-        if self._session.sudo_password and self.run("rm", "-rf", folder, check=False).ok:
+        with connection_errors(self.name, self._ssh):
+            has_password = bool(self._session.sudo_password)
+        if has_password and self.run("rm", "-rf", folder, check=False).ok:
             return
         self.run(*nodes.cleanup_command(self.layout, folder), sudo=True, check=False)
 
@@ -346,7 +410,7 @@ class SshNode(Node):
         Raises:
             Unreachable: the node does not accept commands.
         """
-        with self._session.free_channel(), self.start(*argv, sudo=sudo) as stream:
+        with self._session.free_channel(), self._start(argv, sudo=sudo) as stream:
             with interrupt.ended_by(stream.close):
                 _send(content, stream)
             with connection_errors(self.name, self._ssh):
@@ -369,7 +433,8 @@ class SshNode(Node):
         self.run("rm", "-f", *paths, sudo=True)
 
     def read_marks(self) -> NodeMarks:
-        return nodes.read_markers(self.run(*nodes.list_command(self.layout), check=False).stdout)
+        lines = facts.listing(self, *nodes.list_command(self.layout), sudo=False)
+        return nodes.read_markers("\n".join(lines))
 
     def command_line(self, *argv: str) -> tuple[str, ...]:
         echo.report(self.name, argv)
@@ -385,6 +450,12 @@ class SshNode(Node):
 
     @contextmanager
     def forwarded(self, address: str, port: int) -> Iterator[tuple[str, int]]:
+        if self._ssh.config and not self._allows_forwarding(address, port):
+            if address != self.address or not _is_open(address, port):
+                problem = f"no tunnel to {endpoint(address, port)}: {NO_FORWARDING}"
+                raise Unreachable(problem, node=self.name)
+            yield address, port
+            return
         for preferred in (port, *ANY_PORT):
             local = _free_port(preferred)
             with self._tunnel(local, endpoint(address, port)) as message:
@@ -394,6 +465,13 @@ class SshNode(Node):
             if message != PORT_IN_USE:
                 break
         raise Unreachable(f"no tunnel to {endpoint(address, port)}: {message}", node=self.name)
+
+    def _allows_forwarding(self, address: str, port: int) -> bool:
+        with suppress(OSError):  # the service may still be starting
+            if not (connection := ssh_login.connect_through(self.name, self._ssh, address, port)):
+                return False
+            connection.close()
+        return True
 
     @contextmanager
     def _tunnel(self, local: int, target: str) -> Iterator[str]:
@@ -428,6 +506,10 @@ class SshNode(Node):
         self._session.close()
 
 
+def _has_closed(transport: WatchedTransport) -> bool:
+    return poll(lambda: not transport.is_active(), timeout_s=CLOSE_S)
+
+
 def _send(content: Input, stream: Stream) -> None:
     """Send all input of a command, unless it exits early; its output then gives the reason."""
     try:
@@ -438,6 +520,12 @@ def _send(content: Input, stream: Stream) -> None:
     except OSError:
         if not stream.closed:  # a file of this machine cannot be read
             raise
+
+
+def _is_open(address: str, port: int) -> bool:
+    with suppress(OSError), socket.create_connection((address, port), ssh_login.CONNECT_TIMEOUT_S):
+        return True
+    return False
 
 
 def _free_port(preferred: int) -> int:

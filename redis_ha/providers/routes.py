@@ -8,6 +8,9 @@ Route = Callable[[int], socket.socket | None]
 _routes: dict[str, Route] = {}
 published: dict[str, dict[int, int]] = {}
 """The ports on this machine that lead to containers, by address and port of the container."""
+_direct: dict[str, bool] = {}
+"""The addresses whose sshd forbids forwarding, and whether a direct connection has worked."""
+NO_FORWARDING = "sshd forbids forwarding (`AllowTcpForwarding`, `PermitOpen`)"
 
 
 def add(address: str, route: Route) -> None:
@@ -31,4 +34,19 @@ def connect(address: str, port: int, timeout_s: float | None) -> socket.socket |
     connection = route(port) if route else None
     if connection:
         connection.settimeout(timeout_s)
+    elif route:
+        _direct.setdefault(address, False)
     return connection
+
+
+def record_direct(address: str) -> None:
+    """Record that a direct connection to an address has worked."""
+    _direct[address] = True
+
+
+def obstacle() -> str:
+    """Describe the machines that neither SSH nor a direct connection led to; empty for none."""
+    if addresses := ", ".join(sorted(address for address in _direct if not _direct[address])):
+        fix = "if their servers run, allow either"
+        return f"{addresses}: {NO_FORWARDING}, and no direct connection has worked; {fix}"
+    return ""

@@ -15,18 +15,25 @@ from threading import BoundedSemaphore, Thread
 from paramiko import AuthenticationException, ChannelException, SSHException, Transport
 from paramiko.channel import Channel
 
+from redis_ha import debug, interrupt
 from redis_ha.concurrency import SingleFlight
 from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.providers import Ssh
+from redis_ha.providers.routes import NO_FORWARDING
 from redis_ha.providers.ssh_authentication import authenticate
 from redis_ha.providers.ssh_config import HostConfig
 from redis_ha.providers.ssh_host_keys import CERTIFICATE, HostKeyRefused, KnownKeys
+from redis_ha.providers.ssh_transport import TooFewSessions, WatchedTransport
 from redis_ha.text import last_line
+from redis_ha.wait import now_s
 
 CONNECT_TIMEOUT_S = 5
 GREETING_TIMEOUT_S = 8
 """A busy machine accepts a connection long before its SSH server sends its banner."""
 LOGIN_TIMEOUT_S = 15
+RETRY_S = 20
+"""The pause between logins to a machine that has stopped answering. Each one costs a timeout."""
+SILENT = "it has stopped answering"
 ROOT = "root"
 # Otherwise Python prints its log, with errors that are raised as well.
 getLogger("paramiko").addHandler(NullHandler())
@@ -53,6 +60,10 @@ class SudoUnusable(SSHException):
     """The login works, but sudo cannot run commands."""
 
 
+class SilentPort(Exception):
+    """The login works, but a connection from the machine to a port gets no answer."""
+
+
 Stream = Channel
 """The standard streams of a running command."""
 
@@ -62,13 +73,14 @@ class Session:
 
     def __init__(self, ssh: Ssh) -> None:
         self._ssh = ssh
-        self._transport: Transport | None = None
+        self._transport: WatchedTransport | None = None
+        self._retry_s = 0.0
         self._open = SingleFlight(self._connect)  # once for all threads
         self._channels = BoundedSemaphore(CHANNELS)
         self.kept: Transport | None = None
         """A connection that `close` leaves open, because it holds a lock."""
 
-    def transport(self) -> Transport:
+    def transport(self) -> WatchedTransport:
         """Return the open connection; connect if there is none.
 
         Raises:
@@ -85,11 +97,21 @@ class Session:
 
         Raises:
             ChannelException: the machine cannot reach it, or does not allow forwarding.
+            SilentPort: the port does not answer, as with a full listen queue.
             SSHException, OSError: as for `transport`.
         """
-        return self.transport().open_channel(
-            "direct-tcpip", (address, port), ("", 0), timeout=CONNECT_TIMEOUT_S
-        )
+        transport, target = self.transport(), (address, port)
+        try:
+            return transport.open_channel(
+                "direct-tcpip", target, ("", 0), timeout=CONNECT_TIMEOUT_S
+            )
+        except TimeoutError:
+            raise SilentPort from None
+
+    @property
+    def is_limited(self) -> bool:
+        """Return True if commands have to take turns."""
+        return bool(self._transport and self._transport.is_limited)
 
     @cached_property
     def sudo_password(self) -> str | None:
@@ -106,6 +128,8 @@ class Session:
             if (status := channel.recv_exit_status()) == 0:
                 return None
             errors = channel.makefile_stderr("rb").read().decode(errors="replace")
+        if status < 0:
+            raise SSHException("the connection was lost")
         if NEEDS_TERMINAL in errors:
             fix = f"add `Defaults:{self._ssh.user} !requiretty` with `visudo`"
             raise SudoUnusable(f"sudo needs a terminal (`requiretty`): {fix}")
@@ -149,11 +173,24 @@ class Session:
     def _connect(self) -> None:
         if self._transport and self._transport.is_active():
             return
+        is_dead = self._transport and self._transport.is_dead
+        if is_dead and (now_s() < self._retry_s or interrupt.was_requested()):
+            raise SSHException(SILENT)
+        try:
+            with debug.timed(self._ssh.place, "SSH login"):
+                self._transport = self._log_in()
+        except (SSHException, EOFError, OSError) as error:
+            if not is_dead or isinstance(error, HostKeyRefused | AuthenticationException):
+                raise
+            self._retry_s = now_s() + RETRY_S
+            raise SSHException(SILENT) from error
+
+    def _log_in(self) -> WatchedTransport:
         ssh, known = self._ssh, KnownKeys(self._ssh)
         command = ssh.config.proxy_command if ssh.config else ""
         with ExitStack() as stack, ExitStack() as on_error:
             connection = stack.enter_context(_through(command)) if command else self._reach()
-            transport = on_error.enter_context(Transport(connection))
+            transport = on_error.enter_context(WatchedTransport(connection))
             transport.banner_timeout = GREETING_TIMEOUT_S
             options = transport.get_security_options()
             options.key_types = known.algorithms(options.key_types)
@@ -162,7 +199,8 @@ class Session:
             known.check(transport.get_remote_server_key(), str(transport.host_key_type), address)
             authenticate(transport, ssh)
             on_error.pop_all()
-        self._transport = transport
+        transport.watch(ssh.place)
+        return transport
 
     def _reach(self) -> socket.socket | Channel:
         """Return a connection to the SSH server, through the jump host if there is one."""
@@ -178,7 +216,10 @@ class Session:
         except HostKeyRefused:
             raise
         except ChannelException as error:
-            raise SSHException(f"{jump.place} cannot reach it: {error.text}") from None
+            reason = f"its {NO_FORWARDING}" if error.code == PROHIBITED else error.text
+            raise SSHException(f"{jump.place} cannot reach it: {reason}") from None
+        except SilentPort:
+            raise SSHException(f"{jump.place} cannot reach it: timed out") from None
         except (SSHException, EOFError, OSError) as error:
             raise SSHException(f"jump host {jump.place}: {_cause(error)}") from None
 
@@ -219,15 +260,19 @@ def connect_through(name: str, ssh: Ssh, address: str, port: int) -> socket.sock
     Raises:
         Unreachable: the machine does not accept the login.
         ConnectionRefusedError: nothing listens on the port.
+        TimeoutError: the port does not answer.
     """
+    failure: OSError
     with connection_errors(name, ssh):
         try:
             return _as_socket(session(ssh).channel_to(address, port))
+        except SilentPort:
+            failure = TimeoutError("timed out")
         except ChannelException as error:
-            refusal = error
-    if refusal.code == PROHIBITED:
-        return None
-    raise ConnectionRefusedError(errno.ECONNREFUSED, refusal.text)
+            if error.code == PROHIBITED:
+                return None
+            failure = ConnectionRefusedError(errno.ECONNREFUSED, error.text)
+    raise failure
 
 
 def _as_socket(channel: Channel) -> socket.socket:
@@ -235,11 +280,12 @@ def _as_socket(channel: Channel) -> socket.socket:
     near, far = socket.socketpair()
 
     def copy(receive: Callable[[int], bytes], send: Callable[[bytes], object]) -> None:
-        with suppress(OSError):
+        with suppress(OSError, EOFError):
             while chunk := receive(CHUNK):
                 send(chunk)
         # Close the other direction too: servers and clients close both together.
-        channel.close()
+        with suppress(OSError, EOFError):
+            channel.close()
         with suppress(OSError):
             far.shutdown(socket.SHUT_RDWR)
 
@@ -266,9 +312,12 @@ def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
 
     Raises:
         Unreachable: the machine called `name` does not answer, or refuses the login.
+        RedisHaError: it allows too few sessions. That must not pass for a lost machine.
     """
     try:
         yield
+    except TooFewSessions as error:
+        raise RedisHaError(error, node=name) from error
     except SudoUnusable as error:
         raise Unreachable(error, node=name) from error
     except (SSHException, EOFError, OSError) as error:
@@ -289,6 +338,7 @@ def openssh_arguments(ssh: Ssh) -> tuple[str, ...]:
     It reads no configuration: options such as `RemoteCommand` or `LocalForward` would interfere.
     """
     options = _config_options(ssh, ssh.config) if ssh.config else _own_options(ssh)
+    options += ["ServerAliveInterval=15", "ConnectTimeout=60"]  # three missed replies end it
     if ssh.jump:
         to_jump = shlex.join(["ssh", "-W", "[%h]:%p", *map(_literal, openssh_arguments(ssh.jump))])
         options.append(f"ProxyCommand={to_jump}")

@@ -1,15 +1,17 @@
 """OpenSSH's own server on loopback, with its own keys, accounts and configuration."""
 
 import os
+import signal
 import socket
 import subprocess
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 
 import pytest
 
 from redis_ha import inventory, state
 from redis_ha.inventory.hosts import Hosts
+from redis_ha.nodes import audit
 from redis_ha.nodes.ssh import SshNode
 from redis_ha.providers import ssh_keys, ssh_login
 from redis_ha.providers.hosts import HostsProvider
@@ -110,6 +112,18 @@ class Machine:
         _wait(lambda: subprocess.run(add, cwd=self.home, check=False).returncode == 0, "ssh-agent")
         return path
 
+    @contextmanager
+    def silenced(self, node):
+        """Freeze the process of this server that has a node's current connection."""
+        with node._session.transport().open_session() as channel:
+            channel.exec_command("echo $PPID")
+            pid = int(channel.makefile().read())
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
     def openssh_works(self):
         command = ("ssh", "-F", self.home / ".ssh/config", "-oBatchMode=yes", "server", "true")
         return subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode == 0
@@ -150,3 +164,9 @@ def machine(programs, tmp_path_factory, monkeypatch):
     monkeypatch.setattr(state, "STATE", home / "state")
     with ExitStack() as stack:
         yield Machine(home, stack)
+
+
+@pytest.fixture
+def lock_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(audit, "LOCK", str(tmp_path / "lock"))
+    monkeypatch.setattr(audit, "LOG", str(tmp_path / "log"))

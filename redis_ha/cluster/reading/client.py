@@ -27,7 +27,7 @@ from redis_ha.errors import (
 )
 from redis_ha.guard.view import NAME as GUARDS
 from redis_ha.kinds import Kind
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, lease
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Connect, Environment
 from redis_ha.places import CMD
@@ -292,8 +292,16 @@ class ServerConnection(redis.Connection):
 
     def _open(self) -> socket.socket:
         """Connect without TLS, through SSH if that is the provider's only route to the server."""
-        through_ssh = routes.connect(self.host, self.port, self.socket_timeout)
-        return through_ssh or super()._connect()  # type: ignore[no-untyped-call]
+        if through_ssh := routes.connect(self.host, self.port, self.socket_timeout):
+            return through_ssh
+        direct: socket.socket = super()._connect()  # type: ignore[no-untyped-call]
+        routes.record_direct(self.host)
+        return direct
+
+    def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        """Send a command, unless another operator has taken over the lock of the set."""
+        lease.require(self.host)
+        super().send_packed_command(command, check_health)  # type: ignore[no-untyped-call]
 
     def connect_check_health(self, *args: Any, **options: Any) -> None:
         """Connect and log in; redis-py closes the connection after a refused login."""

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.nodes import Node, audit
+from redis_ha.nodes import Node, audit, lease
 from redis_ha.providers import Ssh
 from tests.unit.nodes.doubles import node_of
 
@@ -53,7 +53,7 @@ def test_errors_release_the_lock(nodes: list[Node]) -> None:
 
 
 def test_lock_names_its_holder_until_the_connection_ends(nodes: list[Node]) -> None:
-    command = ["bash", str(audit.SCRIPT), audit.LOCK, audit.LOG, EARLY, "ops@desk", "upgrade"]
+    command = ["bash", str(lease.SCRIPT), audit.LOCK, audit.LOG, EARLY, "ops@desk", "upgrade"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout
         assert other.stdout.readline() == b"locked\n"
