@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 
-from redis_ha.backup import source, transfer, trial
+from redis_ha.backup import source, transfer, trial, unfinished_restore
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.plan import SESSIONS, Done, Plan, count_keys
 from redis_ha.backup.source import Source
@@ -16,7 +16,7 @@ from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
 from redis_ha.guard import mark
 from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
@@ -39,8 +39,8 @@ TOO_MANY = "100"
 """A master refuses all writes with it. A pause would also stop the messages of Sentinels."""
 Load = Callable[[], None]
 """Makes the stopped Redis of the next master load the new data at its start."""
-Saved = dict[str, set[str]]
-"""For each node, the names of its old data in the data folder."""
+Saved = dict[str, set[str] | None]
+"""For each node, the names of its old data in the data folder; None if they are unknown."""
 
 
 @contextmanager
@@ -157,6 +157,7 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
     team.require_agreement(environment, log)  # the run ends by applying the inventory
     gate.at_once(environment, Intent.STOP_ALL, log)  # the old data may have to come back
     before = query.read_snapshot(environment)  # a failover may have happened meanwhile
+    unfinished_restore.begin(environment, master)
     _stop_all(run)
     saved: Saved = {}
     try:
@@ -166,6 +167,12 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
             raise CheckFailed(
                 f"the set has the restored data, but: {error}", fix=f"`{CMD} up` continues"
             ) from None
+        if None in saved.values():  # putting back too little could make an empty node master
+            error.details = [
+                *error.details,
+                f"repeat the restore, or start the set with `{CMD} up`",
+            ]
+            raise
         log(f"the set did not come up; putting its old data back: {error}")
         outcome = _put_back(run, master, saved, before)
         raise RedisHaError(
@@ -206,13 +213,14 @@ def _start_with(
     def first(node: Node) -> bool:
         if node is master:
             return can_start and _start(node, [REDIS])
-        saved[node.name] = _save_data(run, node)
+        _save_data(run, node, saved)
         return True
 
     environment = run.environment
     # The master first: until it has the backup, `up` finds the old data on the others.
-    saved[master.name] = _save_data(run, master)
+    _save_data(run, master, saved)
     load()
+    unfinished_restore.end(environment)
     first_master.select(run, master)
     with wait.showing_loads(environment, [master]):
         have_started = for_each(environment.redis_nodes, first)
@@ -223,16 +231,20 @@ def _start_with(
     return apply.provision_required(replace(run, request=request))
 
 
-def _save_data(run: ScriptRun, node: Node) -> set[str]:
-    """Save the data of a stopped Redis; return their new names."""
+def _save_data(run: ScriptRun, node: Node, saved: Saved) -> None:
+    """Save the data of a stopped Redis, and record their new names."""
 
     def saved_names() -> set[str]:
         paths = node.run("ls", node.path(DATA), sudo=True).stdout.splitlines()
         return {path.partition("/")[0] for path in paths if ".replaced-" in path}
 
     earlier = saved_names()
-    stored_data.save_data(run, node, is_required=True)
-    return saved_names() - earlier
+    try:
+        stored_data.save_data(run, node, is_required=True)
+        saved[node.name] = saved_names() - earlier
+    except Unreachable:
+        saved[node.name] = None
+        raise
 
 
 def _comes_up(environment: Environment, master: Node) -> bool:
@@ -269,6 +281,7 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
         _stop_all(run)
         for_each([*map(environment.node, saved)], lambda node: _put_back_on(run, node, saved))
         master.run("rm", "-f", master.path(CHOSEN), sudo=True)
+        unfinished_restore.end(environment)
         delete_upload(master)
     except RedisHaError as error:
         data = master.path(DATA)
@@ -290,7 +303,7 @@ def _put_back_on(run: ScriptRun, node: Node, saved: Saved) -> None:
     settings = {**stored_data.FILE_SETTINGS, **run.environment.topology.redis.directives}
     options = (
         *("--folder", str(settings[stored_data.FOLDER])),
-        *(word for name in sorted(saved[node.name]) for word in ("--saved", name)),
+        *(word for name in sorted(saved[node.name] or ()) for word in ("--saved", name)),
         *node.provision_flags(),
     )
     with uploaded(node, PUT_BACK_SCRIPT) as script:

@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 
 from redis_ha import recover, roles, secrets, state
-from redis_ha.backup import new_set, source
+from redis_ha.backup import new_set, source, unfinished_restore
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, periods, reachable, wait
 from redis_ha.cluster.changing.gate import Intent
@@ -313,6 +313,8 @@ def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
         new_set.require_finished(environment)
     log("provisioning Redis and Sentinel")
     snapshot = apply.provision_required(replace(run, request=request))
+    if unfinished_restore.end(environment) and not request.data_from:
+        log(unfinished_restore.WARNING)
     if not nodes.is_undone:
         recover.undo(environment, log)
     snapshot = replacement.finish(environment, nodes.removal, snapshot, log)

@@ -7,18 +7,20 @@ from pathlib import Path
 import pytest
 
 from redis_ha import encryption
-from redis_ha.backup import rdb, restore, result, retention, source, trial
+from redis_ha.backup import rdb, restore, result, retention, source, trial, unfinished_restore
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster.changing import switchover
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup
 from redis_ha.operations import lifecycle
+from redis_ha.provision import stored_data
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb as snapshots
 from tests.unit.procedures.fake.node import FakeNode
 from tests.unit.procedures.fake.world import Refused
 from tests.unit.procedures.sets import KEYS
+from tests.unit.procedures.steps import up
 
 OLDER = {"cart": "1 book", "user": "ada"}
 
@@ -348,3 +350,23 @@ def test_second_way_after_an_unfinished_up_from_starts_an_empty_set(empty, backu
 
 def interrupt():
     raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_connection_is_lost_after_the_master_has_moved_its_data(fake, backup, is_repeated):
+    save_data = stored_data.save_data
+
+    def lose_the_reply(*args, **options):
+        save_data(*args, **options)
+        raise Unreachable("the connection was lost")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(stored_data, "save_data", lose_the_reply)
+        with pytest.raises(Unreachable, match="repeat the restore"):
+            restore_from(fake, backup)
+    if is_repeated:
+        restore_from(fake, backup)
+    up(fake)
+    up(fake)
+    assert fake.keys() == [OLDER if is_repeated else KEYS] * 3
+    assert fake.lines.count(unfinished_restore.WARNING) == (not is_repeated)
