@@ -12,6 +12,7 @@ A run has four parts:
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import chain
 
 from redis_ha.cluster.changing import gate, hung, misplaced_data, periods, persist, restart, wait
 from redis_ha.cluster.changing.gate import Intent, Stop
@@ -368,6 +369,7 @@ def _make_change(run: ScriptRun, change: CheckedChange) -> None:
     if run.has_servers and not run.is_check:
         application_servers.record_behind(run.environment)
         records.begin(run.environment)
+        records.begin_templates(run.environment, chain(*change.files.values()))
     change = _change_live(run, change)
     for _ in range(gate.ATTEMPTS):
         if not (current := _changed_state(run, change)):

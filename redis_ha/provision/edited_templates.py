@@ -9,11 +9,13 @@ from collections.abc import Iterator
 from textwrap import wrap
 
 from redis_ha.cluster.reading import config_file
-from redis_ha.cluster.reading.config_file import Key
+from redis_ha.cluster.reading.config_file import Key, Values
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.access import Access
 from redis_ha.roles import redis, sentinel
 
+SUBJECT = "template "
+"""Starts the name under which the records keep the author of a line."""
 CONDITIONAL = config_file.WRITTEN | config_file.SOMETIMES
 """Settings that the shipped templates render only for some nodes or inventories."""
 DIRECTIVES = {redis.NAME: redis.REDIS_KEYS, sentinel.NAME: redis.SENTINEL_KEYS}
@@ -37,6 +39,20 @@ def with_checksums(topology: Inventory, role: str, text: str) -> str:
         return text
     lines = wrap(" ".join(sorted(checksums)) or "none")
     return "\n".join([text.rstrip("\n"), *(config_file.TEMPLATE + line for line in lines), ""])
+
+
+def added_lines(role: str, text: str) -> dict[str, tuple[Key, Values]]:
+    """Return the lines that a file has from an edited template, by role and checksum."""
+    if config_file.TEMPLATE not in text:
+        return {}
+    shipped = config_file.checksums(config_file.parse_config(config_file.OPTIONAL_LINES[role]))
+    added = config_file.template_checksums(text) - shipped
+    return {
+        f"{SUBJECT}{role} {checksum}": (key, (words,))
+        for key, values in config_file.parse_config(text).items()
+        for words in values
+        for checksum in config_file.checksums({key: (words,)}) & added
+    }
 
 
 def missing_directives(topology: Inventory, role: str, text: str) -> list[str]:

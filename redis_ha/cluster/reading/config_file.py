@@ -231,7 +231,7 @@ class SettingDiff:
         if self.key[0] == USER:
             return f"{' '.join(self.key)}: {_user_difference(self.expected, self.current)}"
         current, expected = (
-            _show_value(self.key, values) for values in (self.current, self.expected)
+            show_value(self.key, values) for values in (self.current, self.expected)
         )
         return f"{' '.join(self.key)}: {current} instead of {expected}"
 
@@ -485,7 +485,7 @@ def _same_value(key: Key, one: Values | None, other: Values | None) -> bool:
     return one == other
 
 
-def _show_value(key: Key, values: Values | None) -> str:
+def show_value(key: Key, values: Values | None) -> str:
     """Return values as text with masked passwords."""
     if values is None:
         return "not set"

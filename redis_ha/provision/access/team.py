@@ -1,21 +1,29 @@
-"""Protect operators who share existing machines from each other's outdated inventories.
+"""Protect operators who share existing machines from each other's outdated checkouts.
 
 A command compares its inventory with the records on the nodes, and shows which changes by other
-operators it would overwrite. If that weakens a protection, it asks for confirmation.
+operators it would overwrite. If that weakens a protection, or removes a line of their templates,
+it asks for confirmation.
 """
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache, partial
 
+from redis_ha import roles
+from redis_ha.cluster.reading.config_file import USER, checksums, parse_config, show_value
 from redis_ha.errors import ConfirmationNeeded
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.files import NODES
 from redis_ha.inventory.load import read_table
 from redis_ha.inventory.model import tables
+from redis_ha.nodes import Node, audit
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
-from redis_ha.provision import records
+from redis_ha.provision import buffers, records
+from redis_ha.provision.config_check import TEMPLATES
+from redis_ha.provision.edited_templates import added_lines
+from redis_ha.provision.files import read_files
 from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.records.diff import Difference, differences, protected
 from redis_ha.provision.records.files import Record, Records
@@ -53,7 +61,13 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
     """
     if not isinstance(environment.provider, ExistingMachines):
         return
-    changes = _changes_of_others(environment, records.read(environment))
+    recorded = records.read(environment)
+    if lines := [*dict.fromkeys(_lost_template_lines(environment, recorded))]:
+        impact = "the templates of this checkout lack lines that another operator has applied"
+        if not confirm("\n  ".join([impact, *lines])):
+            fix = f"update your checkout, or remove them with `{CMD} provision --yes`"
+            raise ConfirmationNeeded(f"{impact}; nothing was changed", fix=fix, details=lines)
+    changes = _changes_of_others(environment, recorded)
     if not changes:
         return
     impact, lines = _impact(changes)
@@ -66,6 +80,41 @@ def require_agreement(environment: Environment, log: Log, confirm: Confirm = nev
             fix=f"update your inventory, or apply it with `{CMD} {task} --yes`",
             details=lines,
         )
+
+
+def _lost_template_lines(environment: Environment, recorded: Records) -> Iterator[str]:
+    """Describe the lines of other operators' templates that this checkout would remove."""
+    operator = records.operator(environment)
+    guess_author = cache(partial(_other_operator, environment, recorded))
+    for node in environment.server_nodes:
+        foreign = {
+            subject
+            for subject, (key, _) in records.template_lines(recorded, node).items()
+            if recorded.authors.get(subject) != operator and key != buffers.LIMIT  # it is computed
+        }
+        for subject, line in _lost_lines(environment, node) if foreign else ():
+            if subject in foreign and (author := recorded.authors.get(subject) or guess_author()):
+                yield printable(f"{line} ({author})")
+
+
+def _lost_lines(environment: Environment, node: Node) -> Iterator[tuple[str, str]]:
+    """Yield the name and the description of each added line that a node would lose."""
+    servers = [roles.registry()[name] for name in TEMPLATES]
+    for file in read_files(environment, node, environment.topology.first_master.name, servers):
+        role = file.target.role.name
+        for subject, (key, line) in added_lines(role, file.current or "").items():
+            if not checksums({key: line}) <= checksums(parse_config(file.text)):
+                value = "…" if key[0] == USER else show_value(key, line)  # rules hold passwords
+                yield subject, f"{TEMPLATES[role]}: `{' '.join(key)} {value}`"
+
+
+def _other_operator(environment: Environment, recorded: Records) -> str:
+    """Return who else may have applied a line. Releases up to 0.9.0 do not record its author."""
+    entries, _ = audit.read(environment.redis_nodes)
+    names = {entry.operator for entry in entries if any(entry.changes.values())}
+    own = {audit.operator(), records.operator(environment), ""}
+    others = names - own or {recorded.applied.operator} - own
+    return f"perhaps {' or '.join(sorted(others))}" if others else ""
 
 
 def _changes_of_others(environment: Environment, recorded: Records) -> list[ForeignChange]:

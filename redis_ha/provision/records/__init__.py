@@ -4,11 +4,13 @@ Each record includes its operator, because existing machines may have several. A
 `begin` before its first change, and `finish` after its last. Only `_write` changes the files.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from redis_ha import state
+from redis_ha.cluster.reading.config_file import Key, Values
 from redis_ha.concurrency import for_any, for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
@@ -19,7 +21,8 @@ from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.providers import ExistingMachines
-from redis_ha.provision import guard
+from redis_ha.provision import edited_templates, guard
+from redis_ha.provision.files import NodeFile
 from redis_ha.provision.records.diff import differences, protected
 from redis_ha.provision.records.files import ACCESS, ACCESS_FILE, Record, Records, parse, render
 from redis_ha.provision.records.files import place as place
@@ -69,7 +72,9 @@ def read(environment: Environment) -> Records:
     A machine that returns to the inventory has outdated records. Earlier releases do not number
     theirs, so an unnumbered file wins if most nodes have it.
     """
-    texts = for_any(environment.server_nodes, _read_files)
+    texts = for_any(
+        environment.server_nodes, partial(_read_files, is_shared=_is_shared(environment))
+    )
     names = (node.name for node in environment.redis_nodes if node.name in texts)
     found = [_parse(environment, texts[name]) for name in names]
     found = [records for records in found if records != Records()]
@@ -86,14 +91,15 @@ def read(environment: Environment) -> Records:
     return _with_history(environment, replace(newest, number=number, texts=texts))
 
 
-def _read_files(node: Node) -> dict[str, str | None]:
+def _read_files(node: Node, *, is_shared: bool) -> dict[str, str | None]:
     if not node.is_machine and not Path(node.path("/")).exists():
         raise RedisHaError("its folder does not exist yet", node=node.name)
+    paths = [INVENTORY, ACCESS_FILE, *(server.config for server in node.servers if is_shared)]
     try:
-        texts = node.read(node.path(INVENTORY), node.path(ACCESS_FILE))
+        texts = node.read(*map(node.path, paths))
     except OSError as error:  # local nodes are read directly
         raise RedisHaError(f"{error.filename}: {error.strerror}", node=node.name) from None
-    return {path: texts[node.path(path)] for path in (INVENTORY, ACCESS_FILE)}
+    return {path: texts[node.path(path)] for path in paths}
 
 
 def _parse(environment: Environment, texts: Mapping[str, str | None]) -> Records:
@@ -148,6 +154,30 @@ def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
         is_new = old.get(NODES) not in (None, new[NODES])
     if is_new:
         _add_pending(environment, records, new, leaving)
+
+
+def template_lines(records: Records, node: Node) -> dict[str, tuple[Key, Values]]:
+    """Return the lines that an existing machine has from edited templates."""
+    texts, lines = records.texts.get(node.name, {}), {}
+    for server in node.servers.of(REDIS, SENTINEL):
+        lines.update(edited_templates.added_lines(server.role, texts.get(server.config) or ""))
+    return lines
+
+
+def begin_templates(environment: Environment, files: Iterable[NodeFile]) -> None:
+    """Record this operator as the author of the lines that edited templates are about to add."""
+    new = {
+        subject: operator(environment)
+        for file in files
+        if (role := file.target.role.name) in (REDIS, SENTINEL)
+        for subject in edited_templates.added_lines(role, file.text).keys()
+        - edited_templates.added_lines(role, file.current or "").keys()
+    }
+    if new and _is_shared(environment):
+        records = read(environment)
+        old = {line for node in environment.server_nodes for line in template_lines(records, node)}
+        authors = {**records.authors, **{subject: new[subject] for subject in new.keys() - old}}
+        _write(environment, records, replace(records, authors=authors))
 
 
 def begin_firewall(environment: Environment) -> None:
@@ -217,7 +247,11 @@ def _applying(records: Records, new: Tables, name: str) -> Records:
     has_changed = NODES not in old.inventory or any(differences(old.without_access, inventory))
     applied = Record(name if has_changed else old.operator, inventory)
     values = protected(applied.without_access)
-    authors = dict.fromkeys(values, name)
+    authors = dict.fromkeys(values, name) | {
+        subject: author
+        for subject, author in records.authors.items()
+        if subject.startswith(edited_templates.SUBJECT)
+    }
     for record in reversed((old, *records.pending)):  # credit the oldest record with the value
         known = records.authors if record is old else {}
         for subject, value in protected(record.inventory).items():

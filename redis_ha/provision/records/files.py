@@ -57,10 +57,11 @@ class Records:
 
     Args:
         applied: the inventory of the last completed change.
-        authors: the operator who added each service and set each value of `protected`.
+        authors: the operator who added each service and set each value of `protected`, and who
+            first applied each line of an edited template.
         access_author: the operator who last changed the table `access`.
         number: incremented whenever the records change; 0 for 0.4.0 and earlier.
-        texts: both files of each node that responds, by node name.
+        texts: both files and the servers' configurations of each node that responds, by node name.
     """
 
     applied: Record = field(default_factory=Record)

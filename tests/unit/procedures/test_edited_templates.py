@@ -4,10 +4,14 @@ import pytest
 
 from redis_ha import templates
 from redis_ha.cluster.reading import config_file
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import ConfirmationNeeded, RedisHaError
 from redis_ha.operations import drift, lifecycle
+from redis_ha.provision import records
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
+from tests.unit.procedures.operators import team
+
+__all__ = ["team"]
 
 REDIS, SENTINEL = "redis/redis.conf.j2", "sentinel/redis-sentinel.conf.j2"
 CONFIG = "/etc/redis/redis.conf"
@@ -91,3 +95,32 @@ def test_removing_an_added_user_is_refused(fake, edit):
     with pytest.raises(RedisHaError, match="has lost a line `user shop`"):
         fake.provision()
     assert len(nodes_with(fake, "user shop")) == 3
+
+
+@pytest.mark.parametrize("is_recorded", [True, False], ids=["this release", "0.9.0"])
+def test_colleagues_line_is_removed_only_after_a_confirmation(
+    team, empty, edit, monkeypatch, is_recorded
+):
+    anna, ben = team
+    if not is_recorded:
+        monkeypatch.setattr(records, "begin_templates", lambda *_: None)
+    edit(add="timeout 300")
+    anna.provision()
+    ben.provision()
+    edit()
+    for command in (ben.provision, ben.up):
+        with pytest.raises(ConfirmationNeeded, match=rf"j2: `timeout 300` \(.*{anna.folder}\)$"):
+            command()
+        assert empty.events == []
+    ben.provision(confirm=bool)
+    assert nodes_with(empty, "timeout 300") == []
+
+
+def test_own_line_is_removed_without_a_question(team, empty, edit):
+    anna, ben = team
+    edit(add="timeout 300")
+    ben.provision()
+    anna.provision()
+    edit()
+    ben.provision()
+    assert nodes_with(empty, "timeout 300") == []
