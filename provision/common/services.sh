@@ -180,5 +180,14 @@ supervisor_has_left() {
 # takes longer than most processes need to exit, and Sentinels measure how long a Redis is down.
 supervisor_has_ended() { ! [[ $STATES =~ pid\ ([0-9]+) && -e /proc/${BASH_REMATCH[1]} ]]; }
 
-# `supervisorctl status` exits with 3 for a stopped process, and with 4 for an unknown one
-supervisor_control() { supervisorctl -c "$SUPERVISOR" "$@" || [[ $1:$? == status:[34] ]]; }
+# `supervisorctl status` exits with 3 for a stopped process, and with 4 for an unknown one or without a connection
+supervisor_control() {
+	local output status=0
+	output=$(supervisorctl -c "$SUPERVISOR" "$@") || status=$?
+	[ -z "$output" ] || echo "$output"
+	case $1:$status:$output in
+	"$1":0:* | status:3:* | status:4:*"ERROR (no such "*) return 0 ;;
+	status:*) echo "supervisord does not answer: $output" >&2 ;;
+	esac
+	return 1
+}

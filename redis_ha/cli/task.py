@@ -25,8 +25,8 @@ from redis_ha.cli.effects import for_dry_run, is_changing, validate
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
 from redis_ha.cli.output import ERR, error_text, masked, note
 from redis_ha.cli.settings import is_inherited
-from redis_ha.errors import RedisHaError
-from redis_ha.places import IS_CHECKOUT, WORKSPACE
+from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.places import CMD, IS_CHECKOUT, WORKSPACE
 from redis_ha.text import printable
 
 if TYPE_CHECKING:
@@ -320,7 +320,15 @@ def require_servers(environment: Environment) -> Environment:
     from redis_ha.cluster.changing import reachable
 
     environment = reachable.without_application_servers(environment, note)
-    environment.require_up()
+    try:
+        environment.require_up()
+    except CheckFailed as error:  # existing machines do not accept the login
+        way_on = (
+            "this command needs every machine with a Redis or a Sentinel; if one is lost, remove "
+            f"or replace it in the inventory, run `{CMD} up`, and repeat the command"
+        )
+        error.details = [*error.details, way_on]
+        raise
     return environment
 
 

@@ -337,7 +337,7 @@ class VagrantProvider(Provider):
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         vagrant_host.require_programs(self.kind)
         if self.ids():
-            known = self.running()  # none while the hypervisor does not answer
+            known = self.running()  # it may miss some while the hypervisor does not answer
             vagrant_host.start_services(self.kind)
             if not purge and self.running() - known:
                 problem = "the hypervisor did not answer at first, so no server has saved its data"

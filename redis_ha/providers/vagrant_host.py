@@ -4,10 +4,12 @@ import json
 import os
 import re
 import shutil
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from ipaddress import IPv4Network
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -40,12 +42,15 @@ class Hypervisor:
     start: tuple[str, ...]
 
     def running(self) -> set[str]:
-        """Return the ids of all running machines; none if the hypervisor does not answer.
+        """Return the ids of all running machines.
+
+        They outlive the daemon of a hypervisor. If it does not answer, their processes tell.
 
         Raises:
             ProviderError: the program is missing.
         """
-        return set(UUID.findall(proc.run(*self.list_running, check=False).stdout))
+        result = proc.run(*self.list_running, check=False)
+        return set(UUID.findall(result.stdout if result.ok else " ".join(_machine_processes())))
 
     def answers(self) -> bool:
         """Return True if the hypervisor answers.
@@ -298,6 +303,14 @@ def require_programs(kind: str) -> None:
         raise ProviderError(
             f"{hypervisor.name} is not installed (no `{hypervisor.program}`); {hint}"
         )
+
+
+def _machine_processes() -> Iterator[str]:
+    """Yield the arguments with which QEMU and VirtualBox name the machines that they run."""
+    for file in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):  # the process has exited
+            args = file.read_text(errors="replace").split("\0")
+            yield from (value for flag, value in pairwise(args) if flag in ("-uuid", "--startvm"))
 
 
 def start_services(kind: str) -> None:

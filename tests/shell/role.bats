@@ -308,3 +308,11 @@ block() {
 	run bash -ec '. role.sh; declare -F report install_packages'
 	[ "$status" -eq 0 ]
 }
+
+@test "a supervisord that does not answer is an error, and no process counts as stopped" {
+	stub supervisorctl 'echo "unix:///supervisor.sock no such file"; exit 4'
+	configure
+	[ "$status" -ne 0 ]
+	[[ $output$stderr == *"supervisord does not answer"* ]]
+	[ -z "$(process_actions)" ]
+}

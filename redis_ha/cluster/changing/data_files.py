@@ -19,7 +19,7 @@ from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, TimedOut, 
 from redis_ha.guard import disk, storage
 from redis_ha.guard.survey import REPORTS
 from redis_ha.guard.view import NO_REPORT, Report
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, facts
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
@@ -153,7 +153,7 @@ def _inspect_files(client: redis.Redis, node: Node, info: storage.Info, report: 
     try:
         manifest = node.read(path)[path] or ""
         files = [str(folder / name) for name, _, _ in disk.parse_manifest(manifest)]
-        sizes = node.run("stat", "-Lc", "%s", *files, sudo=True, check=False).stdout.split()
+        sizes = facts.listing(node, "stat", "-Lc", "%s", *files) if files else []
     except (RedisHaError, OSError) as error:
         if report is NO_REPORT and not isinstance(error, Unreachable):
             raise

@@ -29,7 +29,7 @@ from redis_ha.cluster.reading.client import (
 from redis_ha.cluster.reading.sentinel import sentinel_client
 from redis_ha.cluster.state import UNREACHABLE, Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import NotApplicable, RedisHaError
+from redis_ha.errors import NotApplicable, RedisHaError, TimedOut
 from redis_ha.inventory.access import Access, starts_with_users
 from redis_ha.nodes import Node, identity
 from redis_ha.nodes.accounts import Account, Phase, save_phase
@@ -392,7 +392,7 @@ def renew_links(
 ) -> None:
     """Disconnect the replicas that use another login, one at a time, so that they log in again.
 
-    Replication resumes without a full sync. The old login is about to lose its rights.
+    Replication usually resumes without a full sync. The old login is about to lose its rights.
 
     Args:
         is_old: also disconnect replicas that use this user, because its password has changed.
@@ -402,20 +402,26 @@ def renew_links(
     with redis_client(environment, master) as client:
         links = client.client_list(_type="replica")
         needs_all = len(links) <= environment.topology.redis.min_replicas_to_write
+        wait_for_links = partial(
+            wait_until,
+            lambda: _online_replicas(client.info("replication")),
+            accept=lambda count: count >= len(links),
+            show=lambda count: f"{count} of {len(links)} replicas",
+            what=f"the replicas of {master.name} log in as {user}",
+            timeout_s=RECONNECT_S,
+            interval_s=POLL_S,
+        )
         for link in links:
             if link["user"] == user and not is_old:
                 continue
             if needs_all:
                 send(client, "CLIENT", "PAUSE", PAUSE_MS, "WRITE")
             send(client, "CLIENT", "KILL", "ID", link["id"])
-            wait_until(
-                lambda: _online_replicas(client.info("replication")),
-                accept=lambda count: count >= len(links),
-                show=lambda count: f"{count} of {len(links)} replicas",
-                what=f"the replicas of {master.name} log in as {user}",
-                timeout_s=RECONNECT_S,
-                interval_s=POLL_S,
-            )
+            try:
+                wait_for_links()
+            except TimedOut:  # the replica may have needed a full sync after all
+                wait.wait_for_syncs(environment)
+                wait_for_links()
             if needs_all:
                 send(client, "CLIENT", "UNPAUSE")
 

@@ -1,9 +1,12 @@
 """The provider `vagrant`, with doubles of Vagrant and virsh on PATH."""
 
 import json
+import subprocess
+from dataclasses import replace
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 import pytest
 
@@ -301,3 +304,11 @@ def test_down_stops_no_machine_that_a_silent_hypervisor_has_hidden(
     with pytest.raises(ProviderError, match="the hypervisor did not answer at first"):
         provider.down(purge=False)
     assert provider.is_up()
+
+
+def test_machine_counts_as_running_while_its_hypervisor_does_not_answer() -> None:
+    hypervisor = replace(vagrant_host.HYPERVISORS["libvirt"], list_running=("false",))
+    machine = str(uuid4())
+    with subprocess.Popen(("sh", "-c", "read _", "qemu", "-uuid", machine), stdin=subprocess.PIPE):
+        assert machine in hypervisor.running()
+    assert machine not in hypervisor.running()
