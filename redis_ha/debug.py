@@ -21,6 +21,7 @@ def enable() -> None:
     logging.basicConfig(level=logging.DEBUG, format=FORMAT, datefmt="%H:%M:%S", force=True)
     for name in LIBRARIES:
         logging.getLogger(name).setLevel(logging.WARNING)
+    logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # it logs a traceback for a timeout
 
 
 def is_on() -> bool:

@@ -181,6 +181,11 @@ def require(address: str) -> None:
         lease.require()
 
 
+def was_lost(address: str) -> bool:
+    """Return True if this command has locked a machine, and has lost its connection since."""
+    return address in held and held[address].was_lost
+
+
 def _explain(node: str, reply: Mapping[str, str], *, is_first: bool) -> Diagnosis:
     if other := reply.get("overtaken"):
         problem = f"this command lost its lock, and stops because {other} in the meantime"

@@ -35,8 +35,8 @@ from redis_ha.cluster.reading.liveness import Liveness
 from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, NoAnswer, RedisHaError, TimedOut
-from redis_ha.nodes import Node
+from redis_ha.errors import CheckFailed, NoAnswer, RedisHaError, TimedOut, Unreachable
+from redis_ha.nodes import Node, lease
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
 from redis_ha.roles.redis import NAME as REDIS
@@ -200,6 +200,9 @@ def save(environment: Environment, stop: Stop, intent: Intent, log: Log) -> list
         result = ask(environment, server, partial(_save, environment, server, intent, log))
         if not isinstance(result, Liveness):
             saved += result
+        elif result is Liveness.UNREACHABLE and lease.was_lost(stop.node.address):
+            # The connection may be back in time for the stop.
+            raise Unreachable(f"{result}, so it was left running", server=server.name)
         elif result is not Liveness.STOPPED:
             data = ", nor any data that its files lack" if server.role == REDIS else ""
             log(f"{server.name} {result}; {persist.NOT_SAVED}{data}")

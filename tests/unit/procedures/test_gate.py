@@ -9,7 +9,8 @@ from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gate, reachable, restart
 from redis_ha.cluster.changing.gate import Intent, Stop
 from redis_ha.cluster.reading import patience, query
-from redis_ha.errors import CheckFailed, TimedOut, Unwritable
+from redis_ha.errors import CheckFailed, TimedOut, Unreachable, Unwritable
+from redis_ha.nodes import lease
 from redis_ha.operations import lifecycle
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.world import Refused
@@ -124,6 +125,13 @@ def test_server_that_answers_only_on_its_own_node_keeps_running(fake):
     with pytest.raises(TimedOut, match="redis1 answers on its own node, but not to this machine"):
         lifecycle.down(fake.environment)
     assert running(fake) == [*NODES]
+
+
+def test_lost_connection_does_not_skip_the_save(fake, monkeypatch):
+    lose(fake, "redis3")
+    monkeypatch.setattr(lease, "was_lost", bool)
+    with pytest.raises(Unreachable, match=r"redis3 .* was left running"):
+        gate.at_once(fake.environment, Intent.RESTART_ALL, fake.log)
 
 
 def test_lost_machine_and_stopped_server_cost_no_wait(fake):
