@@ -12,7 +12,8 @@ from functools import partial
 from pathlib import Path
 
 from redis_ha.cluster.changing import gate, periods, reboot_period, restart, wait
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.changing.switchover import PAUSE_S
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query, redis_replies
@@ -344,8 +345,8 @@ def _restart_stalled_sentinels(environment: Environment, log: Log) -> Snapshot:
         if sentinel.set_back_s > health.TILT_S:
             node = environment.node(sentinel.node)
             process = next(server for server in node.servers if server.port == sentinel.port)
-            gate.at_once(environment, Intent.IN_PLACE, log, [Stop(node, [process.name])])
-            node.units.restart(process.name)
+            work = partial(node.units.restart, process.name)
+            gate.at_once(environment, Intent.IN_PLACE, log, [Stop(node, [process.name])], work)
             log(f"Sentinel {sentinel.name} was restarted because its clock was set back")
     return snapshot
 

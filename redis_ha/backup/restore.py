@@ -10,7 +10,8 @@ from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.backup.plan import SESSIONS, Done, Plan, count_keys
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, wait
-from redis_ha.cluster.changing.gate import Intent
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.patience import patient
@@ -155,10 +156,8 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
     """
     environment, log = run.environment, run.log
     team.require_agreement(environment, log)  # the run ends by applying the inventory
-    gate.at_once(environment, Intent.STOP_ALL, log)  # the old data may have to come back
-    before = query.read_snapshot(environment)  # a failover may have happened meanwhile
-    unfinished_restore.begin(environment, master)
-    _stop_all(run)
+    stops, stop = map(Stop, environment.server_nodes), partial(_stop_all, run, master)
+    before = gate.at_once(environment, Intent.STOP_ALL, log, stops, stop)  # the old data may return
     saved: Saved = {}
     try:
         return _start_with(run, master, load, saved, can_start=all_follow(before, master))
@@ -196,8 +195,12 @@ def refusing_writes(environment: Environment, node: Node) -> Iterator[None]:
         yield
 
 
-def _stop_all(run: ScriptRun) -> None:
-    stored_data.stop_servers(run, run.environment.server_nodes, Intent.DISCARD)
+def _stop_all(run: ScriptRun, master: Node) -> Snapshot:
+    """Stop the set, and return its last state. A failover may have happened since the plan."""
+    snapshot = query.read_snapshot(run.environment)
+    unfinished_restore.begin(run.environment, master)
+    stored_data.stop_servers(run, run.environment.server_nodes)
+    return snapshot
 
 
 def _start_with(
@@ -278,7 +281,7 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
     """
     environment = run.environment
     try:
-        _stop_all(run)
+        stored_data.discard(run, environment.server_nodes)
         for_each([*map(environment.node, saved)], lambda node: _put_back_on(run, node, saved))
         master.run("rm", "-f", master.path(CHOSEN), sudo=True)
         unfinished_restore.end(environment)

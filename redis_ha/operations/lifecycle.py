@@ -1,16 +1,18 @@
 """Bring an environment up or take it down. Both operations lock the environment."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
+from typing import TypeVar
 
 from redis_ha import recover, roles, secrets, state
 from redis_ha.backup import new_set, source, unfinished_restore
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, periods, reachable, wait
-from redis_ha.cluster.changing.gate import Intent
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import data_disks, processes
 from redis_ha.cluster.judging.failover import size_warnings
 from redis_ha.cluster.reading import query
@@ -45,6 +47,7 @@ from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
 Display = AbstractContextManager[object]
 """Shows that work is in progress. It starts after the logins, which may ask for passwords."""
 NO_DISPLAY = nullcontext()
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -286,14 +289,20 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     """Stop the nodes that were removed from the inventory; rename and start the others."""
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
+
+    def change() -> Removal:
+        removal = replacement.begin(environment, previous, log) if previous else Removal()
+        changes.extend(removal.changes)
+        environment.provider.up(log)
+        return removal
+
     if previous and environment.provider.pending_restarts().all_at_once:
-        gate.at_once(previous.environment, Intent.STOP_ALL, log)
+        removal = _stop_all(previous.environment, Intent.STOP_ALL, log, change)
     elif previous and previous.removed:
         stopped = previous.environment.nodes.keys() - previous.running
-        gate.at_once(previous.environment.without(stopped), Intent.REMOVAL, log)
-    removal = replacement.begin(environment, previous, log) if previous else Removal()
-    changes += removal.changes
-    environment.provider.up(log)
+        removal = _stop_all(previous.environment.without(stopped), Intent.REMOVAL, log, change)
+    else:
+        removal = change()
     changes += (f"renamed {old} to {new}" for old, new in renamed.items())
     environment.require_not_newer()  # stopped machines could not be checked earlier
     state.remember(environment.topology.name, environment.choice.name)
@@ -301,6 +310,10 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
         current = previous.environment.without([node.name for node in previous.removed])
         rollout.restart_nodes(replace(run, environment=current), environment.provider, names)
     return removal
+
+
+def _stop_all(environment: Environment, intent: Intent, log: Log, work: Callable[[], T]) -> T:
+    return gate.at_once(environment, intent, log, map(Stop, environment.server_nodes), work)
 
 
 def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
@@ -385,19 +398,22 @@ def down(
     purge = how != "stop"
     if not purge:  # a purge forgets the machines, so it must not skip one
         environment = reachable.without_application_servers(environment, log)
-    with environment.changing(during_move=True), display:
-        other_instances.require_separate(environment, touches_data=purge)
-        if purge:
-            hosts_file.forget(environment)
-            gate.at_once(environment, Intent.PURGE, log)
-        else:
-            running = environment.nodes if environment.is_up() else environment.provider.running()
-            stopped = environment.nodes.keys() - running
-            gate.at_once(environment.without(stopped), Intent.STOP_ALL, log)
+
+    def stop() -> None:
         if isinstance(environment.provider, ExistingMachines):
             log("waiting for the services to stop")
             machines.take_down(environment, how, log)
         environment.provider.down(purge=purge, log=log)
+
+    with environment.changing(during_move=True), display:
+        other_instances.require_separate(environment, touches_data=purge)
         if purge:
+            hosts_file.forget(environment)
+            # It names no servers, because it also has to work if the nodes cannot be listed.
+            gate.at_once(environment, Intent.PURGE, log, (), stop)
             state.forget(environment.topology.name, environment.choice.name)
+        else:
+            running = environment.nodes if environment.is_up() else environment.provider.running()
+            stopped = environment.nodes.keys() - running
+            _stop_all(environment.without(stopped), Intent.STOP_ALL, log, stop)
     application_servers.require_none_skipped(environment, roles.registry().values())

@@ -17,7 +17,8 @@ from typing import Any
 
 from redis_ha import roles, secrets, state
 from redis_ha.cluster.changing import gate, persist
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.cluster.reading import acl, config_file
 from redis_ha.cluster.reading.client import (

@@ -15,7 +15,7 @@ from functools import partial
 from itertools import chain
 
 from redis_ha.cluster.changing import gate, hung, misplaced_data, periods, persist, restart, wait
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.cluster.judging import health, processes, spare
 from redis_ha.cluster.reading import query
@@ -536,7 +536,7 @@ def _persist_settings(
 
     def save(node: Node) -> list[NodeFile]:
         start_s = now_s()
-        if gate.save(run.environment, Stop(node), Intent.ROLLING, run.log):
+        if gate.save(run.environment, Stop(node), run.log):
             run.on_step(StepResult(node.name, PERSIST_STEP, "changed", now_s() - start_s))
             run.has_changed = True
         return _read_files(run, node, master)

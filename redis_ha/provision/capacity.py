@@ -6,7 +6,6 @@ from functools import partial
 from typing import Any
 
 from redis_ha.cluster.changing import data_files, wait
-from redis_ha.cluster.changing.gate import Intent
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.cluster.reading.redis_replies import memory_counted
@@ -113,7 +112,7 @@ def require_room(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Snapsh
             _require_unused_databases(run, snapshot, reductions.databases)
         _require_memory(run, snapshot, {node.name for node in memory})
     except (NotApplicable, SeveralFailed):
-        stored_data.stop_servers(run, started, Intent.DISCARD)  # their files stay as they were
+        stored_data.discard(run, started)  # their files stay as they were
         raise
     return snapshot
 

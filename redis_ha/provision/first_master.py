@@ -7,10 +7,12 @@ passes on an operator's choice, and checks data that have no mark.
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from redis_ha.cluster.changing import gate, wait
 from redis_ha.cluster.changing.deadline import Deadline
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import guards, health
 from redis_ha.cluster.judging.guards import GuardedSet
 from redis_ha.cluster.reading import query
@@ -227,8 +229,10 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     environment = run.environment
     if choice.stops_all(snapshot):
         run.log(f"all servers stop, and start with the data of {choice.master}")
-        gate.at_once(environment, Intent.STOP_ALL, run.log, [Stop(environment.node(choice.master))])
-        stored_data.stop_servers(run, environment.server_nodes, Intent.DISCARD)
+        nodes = environment.server_nodes
+        stops = (Stop(node, is_discarded=node.name != choice.master) for node in nodes)
+        stop = partial(stored_data.stop_servers, run, nodes)
+        gate.at_once(environment, Intent.STOP_ALL, run.log, stops, stop)
         snapshot = query.read_snapshot(environment)
     for name, file in choice.snapshots:
         if name == choice.master:

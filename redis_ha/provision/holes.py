@@ -8,7 +8,8 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from redis_ha.cluster.changing import gaps, gate
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -71,8 +72,8 @@ def _has_source(run: ScriptRun, damaged: Mapping[str, Files], *, may_elect: bool
 
 
 def _save(run: ScriptRun, node: Node) -> None:
-    gate.at_once(run.environment, Intent.DISCARD, run.log, [Stop(node, [redis.NAME])])
-    stored_data.stop_processes(run, node, [redis.NAME])
+    stop = partial(stored_data.stop_processes, run, node, [redis.NAME])
+    gate.at_once(run.environment, Intent.DISCARD, run.log, [Stop(node, [redis.NAME])], stop)
     stored_data.save_data(run, node, is_required=True)
 
 

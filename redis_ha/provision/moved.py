@@ -5,9 +5,11 @@ and the rest of the run starts it like any other stopped server. Its data are ke
 """
 
 import re
+from functools import partial
 
 from redis_ha.cluster.changing import gate, persist
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -42,8 +44,8 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
             f"{node.address}"
         )
     if moved and not run.is_check:
-        gate.at_once(environment, Intent.REMOVAL, run.log, [*map(Stop, moved)])
-        machines.stop_services(moved, run.log)
+        stop = partial(machines.stop_services, moved, run.log)
+        gate.at_once(environment, Intent.REMOVAL, run.log, map(Stop, moved), stop)
         master = current_master.find_master(environment, snapshot)
         for_each(moved, lambda node: _renew_sentinels(run, node, master))
         run.has_changed = True

@@ -12,7 +12,8 @@ from functools import partial
 from itertools import groupby
 
 from redis_ha.cluster.changing import gate, wait
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import spare
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -110,13 +111,16 @@ def _at_once(run: ScriptRun, stage: Stage, master: str) -> None:
     environment = run.environment
     installed = (task for task in stage.tasks if any(file.is_managed for file in task.files))
     stops = {task.node: stop for task in installed if (stop := _stop_of(run, task)).servers}
-    gate.at_once(environment, Intent.IN_PLACE, run.log, [*stops.values()])
-    tasks = (_reread(run, task, master) if task.node in stops else task for task in stage.tasks)
-    stage = replace(stage, tasks=tuple(tasks))
-    _stop_for_new_ports(run, stage)
     nodes = [environment.node(task.node) for task in stage.tasks if task.is_clustered]
-    with wait.showing_loads(environment, nodes):
-        run.configure(stage)
+
+    def configure() -> None:
+        tasks = (_reread(run, task, master) if task.node in stops else task for task in stage.tasks)
+        current = replace(stage, tasks=tuple(tasks))
+        _stop_for_new_ports(run, current)
+        with wait.showing_loads(environment, nodes):
+            run.configure(current)
+
+    gate.at_once(environment, Intent.IN_PLACE, run.log, stops.values(), configure)
     if stage.waits:
         servers = [server for node in nodes for server in Stop(node).servers]
         wait.require(

@@ -7,7 +7,8 @@ from pathlib import PurePosixPath
 
 from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gaps, gate
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.changing.misplaced_data import KEEP_SCRIPT
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.client import redis_client
@@ -146,13 +147,18 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
         run.has_changed = True
 
 
-def stop_servers(run: ScriptRun, nodes: Sequence[Node], intent: Intent) -> None:
-    """Stop the servers of nodes, the Sentinels first so that they do not start a failover."""
+def discard(run: ScriptRun, nodes: Sequence[Node]) -> None:
+    """Stop the servers of nodes, without saving what they have only in memory."""
+    stop = partial(stop_servers, run, nodes)
+    gate.at_once(run.environment, Intent.DISCARD, run.log, map(Stop, nodes), stop)
+
+
+def stop_servers(run: ScriptRun, nodes: Sequence[Node]) -> None:
+    """Stop servers for the gate, the Sentinels first so that they do not start a failover."""
 
     def stop(node: Node) -> None:
         stop_processes(run, node, sorted(node.servers.names, key=lambda name: name == redis.NAME))
 
-    gate.at_once(run.environment, intent, run.log, [*map(Stop, nodes)])
     for_each(nodes, stop)
 
 

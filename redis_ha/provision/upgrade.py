@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from redis_ha.cluster.changing import gate, hung, restart
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient
 from redis_ha.concurrency import for_each

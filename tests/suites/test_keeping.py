@@ -67,8 +67,14 @@ def provision_with_switchover(environment: Environment, log: list[str]) -> None:
 
 
 def down_and_up(environment: Environment, log: list[str]) -> None:
-    gate.at_once(environment, gate.Intent.STOP_ALL, log.append)
-    environment.provider.down(purge=False)
+    stops = map(gate.Stop, environment.server_nodes)
+    gate.at_once(
+        environment,
+        gate.Intent.STOP_ALL,
+        log.append,
+        stops,
+        lambda: environment.provider.down(purge=False),
+    )
     environment.provider.up(print)
     provision_required(ScriptRun.for_servers(environment, print))
 

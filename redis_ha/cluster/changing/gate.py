@@ -3,7 +3,7 @@
 1. Find out whether the server answers, is stopped or is silent. Wait for a silent one.
 2. In a rolling change, move the master away, and check that the set can spare the server.
 3. Save its settings, users and data. A Redis that is not on its data disk must be a replica.
-4. Let the caller stop or restart it.
+4. Run the caller's function, which stops or restarts it.
 5. In a rolling change, wait until it is back.
 
 A hung server skips steps 2 and 3. Callers name their `Intent`, and choose no steps. The faults of
@@ -14,7 +14,6 @@ import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
-from enum import StrEnum
 from functools import partial
 from typing import TypeVar
 
@@ -27,6 +26,7 @@ from redis_ha.cluster.changing import (
     switchover,
     wait,
 )
+from redis_ha.cluster.changing.intents import Intent, Saving, Steps
 from redis_ha.cluster.changing.reboot_period import reboot_period
 from redis_ha.cluster.judging import spare
 from redis_ha.cluster.reading import liveness, query
@@ -43,34 +43,9 @@ from redis_ha.roles.redis import NAME as REDIS
 
 ATTEMPTS = 3
 """How often a step is tried. A failover closes connections, and changes the order of the nodes."""
+PLAIN_STEPS = Steps()
 Reply = TypeVar("Reply")
 logger = logging.getLogger(__name__)
-
-
-class Intent(StrEnum):
-    """Why servers stop."""
-
-    ROLLING = "a rolling change"
-    REPAIR = "a rolling change of an incomplete set"
-    """The master restarts in place if no switchover works, and a broken server may stay broken."""
-    REPAIR_IN_PLACE = "a restart in place of an incomplete set"
-    RECOVERY = "a rolling change without the operator's login"
-    """It cannot ask for a switchover, so the master's guard hands over when its Redis stops."""
-    IN_PLACE = "a restart in place"
-    RESTART_ALL = "a restart of all servers"
-    STOP_ALL = "a stop of all servers"
-    REMOVAL = "a removal of nodes"
-    """They keep their data, but their settings no longer matter."""
-    DISCARD = "a stop that discards the data in memory"
-    PURGE = "a purge"
-
-
-KEEPS_MASTER = (Intent.RESTART_ALL, Intent.STOP_ALL, Intent.DISCARD)
-"""The master's guard must not hand over to a replica that is stopping too."""
-MAY_STAY_BROKEN = (Intent.REPAIR, Intent.REPAIR_IN_PLACE)
-MAY_PAUSE_WRITES = (Intent.IN_PLACE, Intent.REPAIR_IN_PLACE)
-NEEDS_OWN_DATA = (Intent.RESTART_ALL, Intent.STOP_ALL, *MAY_PAUSE_WRITES)
-"""There may be no master from which a Redis could copy its data afterwards."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -80,11 +55,13 @@ class Stop:
     Args:
         processes: their names; None for all servers of the node.
         leaving: those that do not start again.
+        is_discarded: they get the data of another node, so they save nothing.
     """
 
     node: Node
     processes: Collection[str] | None = None
     leaving: Collection[str] = ()
+    is_discarded: bool = False
 
     @property
     def name(self) -> str:
@@ -107,23 +84,27 @@ Work = Callable[[Stop, str | None], object]
 """Restarts servers, given the name of the master if it is known."""
 
 
-@patient()
 def at_once(
-    environment: Environment, intent: Intent, log: Log, stops: Sequence[Stop] | None = None
-) -> None:
-    """Prepare servers, by default all, for a stop at the same time. The caller then stops them.
+    environment: Environment,
+    intent: Intent,
+    log: Log,
+    stops: Iterable[Stop],
+    work: Callable[[], Reply],
+) -> Reply:
+    """Prepare servers, have `work` stop or restart them at the same time, and return its result.
 
     Raises:
-        RedisHaError: as for `save`; no server may stop.
+        RedisHaError: as for `save`; no server has stopped.
     """
-    if intent is not Intent.PURGE:
-        stops = [*map(Stop, environment.server_nodes)] if stops is None else stops
-        if intent is not Intent.DISCARD:
-            for_each(stops, lambda stop: save(environment, stop, intent, log))
-            _check_disks(environment, stops, intent, log)
-        if intent in KEEPS_MASTER:
+    steps, stops = intent.steps, list(stops)
+    with patient():
+        if steps.saving is not Saving.NOTHING:
+            kept = [stop for stop in stops if not stop.is_discarded]
+            for_each(kept, lambda stop: save(environment, stop, log, steps))
+            _check_disks(environment, kept, steps, log)
+        if steps.keeps_master:
             handover.keep_roles(environment, [stop.node for stop in stops if stop.has_redis], log)
-    _log_decision(stops, intent)
+    return _run(stops, intent, work)
 
 
 @patient()
@@ -152,10 +133,10 @@ def one_by_one(
         remaining.remove(stop)
         is_back = _return_check(stop, intent, before)
         stays_master = _stays_master(stop, intent, before)
-        _log_decision([stop], Intent.IN_PLACE if stays_master else intent)
+        restart = partial(work, stop, spare.master_of(before))
         with reboot_period(environment, in_place=True) if stays_master else nullcontext():
             with wait.showing_loads(environment, [stop.node]):
-                work(stop, spare.master_of(before))
+                _run([stop], Intent.IN_PLACE if stays_master else intent, restart)
             wait.require(
                 environment, is_back, f"{stop.name} in sync again", requires_password=False
             )
@@ -188,7 +169,7 @@ def ask(environment: Environment, server: Server, request: Callable[[], Reply]) 
     ) from cause
 
 
-def save(environment: Environment, stop: Stop, intent: Intent, log: Log) -> list[str]:
+def save(environment: Environment, stop: Stop, log: Log, steps: Steps = PLAIN_STEPS) -> list[str]:
     """Save what servers have only in memory; return the names of those users and settings.
 
     Raises:
@@ -197,7 +178,7 @@ def save(environment: Environment, stop: Stop, intent: Intent, log: Log) -> list
     """
     saved = []
     for server in stop.servers:
-        result = ask(environment, server, partial(_save, environment, server, intent, log))
+        result = ask(environment, server, partial(_save, environment, server, steps, log))
         if not isinstance(result, Liveness):
             saved += result
         elif result is Liveness.UNREACHABLE and lease.was_lost(stop.node.address):
@@ -209,28 +190,28 @@ def save(environment: Environment, stop: Stop, intent: Intent, log: Log) -> list
     return saved
 
 
-def _save(environment: Environment, server: Server, intent: Intent, log: Log) -> list[str]:
-    if intent is Intent.RECOVERY:
+def _save(environment: Environment, server: Server, steps: Steps, log: Log) -> list[str]:
+    if steps.saving is Saving.SETTINGS:
         persist.rewrite_only(environment, server)
         return []
-    if intent is Intent.REMOVAL:
+    if steps.saving is Saving.DATA:
         persist.data_only(environment, server, log)
         return []
     try:
         saved = persist.persist(environment, server, log)
     except RedisHaError as error:
-        if intent is not Intent.STOP_ALL or isinstance(error, CheckFailed | NoAnswer):
+        if not steps.may_lose_settings or isinstance(error, CheckFailed | NoAnswer):
             raise
         log(f"{error}; {persist.NOT_SAVED}")
         saved = []
-    if server.role == REDIS and intent in NEEDS_OWN_DATA:
+    if server.role == REDIS and steps.needs_own_data:
         data_files.prepare_stop(environment, server.node, log)
     return saved
 
 
-def _check_disks(environment: Environment, stops: Sequence[Stop], intent: Intent, log: Log) -> None:
+def _check_disks(environment: Environment, stops: Sequence[Stop], steps: Steps, log: Log) -> None:
     nodes = [stop.node for stop in stops if stop.has_redis]
-    misplaced_data.prepare_stop(environment, nodes, log, restarts=intent is not Intent.REMOVAL)
+    misplaced_data.prepare_stop(environment, nodes, log, restarts=steps.starts_again)
 
 
 def _prepare_next(
@@ -239,10 +220,10 @@ def _prepare_next(
     """Choose and prepare the next servers; return them with the state of the set."""
     for _ in range(ATTEMPTS + 1):  # the master's first turn ends with the switchover
         stop, before = _choose(environment, stops)
-        save(environment, stop, intent, log)
+        save(environment, stop, log, intent.steps)
         if _stops_master(stop, before) and _move_master(environment, intent, log, stop, way_out):
             continue
-        _check_disks(environment, [stop], intent, log)
+        _check_disks(environment, [stop], intent.steps, log)
         now = _wait_until_spare(environment, intent, log, stop)
         if spare.master_of(now) == spare.master_of(before):
             return stop, now
@@ -279,25 +260,25 @@ def _stops_master(stop: Stop, snapshot: Snapshot) -> bool:
 
 
 def _stays_master(stop: Stop, intent: Intent, snapshot: Snapshot) -> bool:
-    return _stops_master(stop, snapshot) and intent is not Intent.RECOVERY
+    return _stops_master(stop, snapshot) and not intent.steps.hands_over
 
 
 def _move_master(
     environment: Environment, intent: Intent, log: Log, stop: Stop, way_out: str
 ) -> bool:
     """Make another node master; return False if the intent lets this one stop as master."""
-    if intent not in (Intent.ROLLING, Intent.REPAIR):
+    if not intent.steps.switches_over:
         return False
     wait.wait_for_syncs(environment)
     try:
-        if intent is Intent.ROLLING:
-            log(str(switchover.switch_over(environment)))
-        else:
+        if intent.steps.is_repair:
             log(str(reachable.switch_over(environment, None, log)))
+        else:
+            log(str(switchover.switch_over(environment)))
     except RedisHaError as error:
-        if intent is Intent.REPAIR:
+        if intent.steps.is_repair:
             log(f"{stop.name} restarts without a switchover: {error.diagnosis.statement}")
-            save(environment, stop, Intent.REPAIR_IN_PLACE, log)
+            save(environment, stop, log, Intent.REPAIR_IN_PLACE.steps)
             return False
         kind = CheckFailed if isinstance(error, CheckFailed) else RedisHaError  # its exit status
         problem = f"stopped before {stop.name}: the switchover failed: {error}"
@@ -309,10 +290,10 @@ def _wait_until_spare(environment: Environment, intent: Intent, log: Log, stop: 
     """Wait until the master accepts writes without these servers."""
     snapshot = query.read_snapshot(environment, requires_password=False)
     is_spare = partial(spare.is_spare, environment, stop.name)
-    is_in_place = intent in MAY_PAUSE_WRITES or _stays_master(stop, intent, snapshot)
+    is_in_place = intent.steps.needs_own_data or _stays_master(stop, intent, snapshot)
     if not stop.has_redis or is_in_place or is_spare(snapshot):
         return snapshot
-    if intent is not Intent.ROLLING:  # such a command would start stopped replicas only afterwards
+    if intent.steps.is_repair:  # such a command would start stopped replicas only afterwards
         for name in (server.name for server in snapshot.nodes if server.is_down):
             log(f"starting {name}, so that the master keeps a replica while {stop.name} restarts")
             environment.node(name).units.start(REDIS)
@@ -326,16 +307,17 @@ def _return_check(stop: Stop, intent: Intent, before: Snapshot) -> wait.Accept:
     A hung server only has to answer, because it may stay held until another one is back.
     """
     checks = []
-    servers = (Stop(stop.node) if intent in (Intent.ROLLING, Intent.IN_PLACE) else stop).servers
+    servers = (stop if intent.steps.is_repair else Stop(stop.node)).servers
     for server in (server for server in servers if server.process.name not in stop.leaving):
         if server.is_overdue:
             checks.append(partial(spare.answers, server=server))
-        elif intent not in MAY_STAY_BROKEN or spare.works(before, server):
+        elif not intent.steps.may_stay_broken or spare.works(before, server):
             checks.append(partial(spare.works, server=server))
     return lambda snapshot: all(check(snapshot) for check in checks)
 
 
-def _log_decision(stops: Sequence[Stop] | None, intent: Intent) -> None:
-    names = ["all"] if stops is None else [one.name for stop in stops for one in stop.servers]
-    for name in names:
-        logger.debug("%s may stop for %s", name, intent, stacklevel=2)
+def _run(stops: Sequence[Stop], intent: Intent, work: Callable[[], Reply]) -> Reply:
+    """Run a stop that has passed all steps. The fake set fails a stop outside of this call."""
+    for server in (server for stop in stops for server in stop.servers):
+        logger.debug("%s may stop for %s", server.name, intent, stacklevel=2)
+    return work()

@@ -5,7 +5,8 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from redis_ha.cluster.changing import gate, periods, wait
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.changing.reboot_period import reboot_period
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.judging.old_votes import sentinels_with_old_votes
@@ -70,12 +71,15 @@ def restart_all(environment: Environment, log: Log = no_log) -> None:
         TimedOut: the cluster did not get healthy again.
     """
     nodes = environment.server_nodes
+
+    def restart() -> None:
+        with reboot_period(environment):
+            with wait.showing_loads(environment, nodes):
+                for_each(nodes, lambda node: _restart(environment, Stop(node), log))
+            wait.wait_healthy(environment)
+
     restart_hung(environment, nodes, log)  # or writes would fail until they are killed
-    gate.at_once(environment, Intent.RESTART_ALL, log)
-    with reboot_period(environment):
-        with wait.showing_loads(environment, nodes):
-            for_each(nodes, lambda node: _restart(environment, Stop(node), log))
-        wait.wait_healthy(environment)
+    gate.at_once(environment, Intent.RESTART_ALL, log, map(Stop, nodes), restart)
     periods.shorten(environment)
 
 

@@ -18,7 +18,8 @@ import redis
 
 from redis_ha import proc, roles
 from redis_ha.cluster.changing import gate, persist, wait
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import client_address, is_client, redis_client, send
@@ -275,9 +276,12 @@ def _install(run: ScriptRun, node: Node, role: Role, master: str) -> None:
     """Install the files that a node's servers need after the change, which restarts them."""
     planned = run.environment.with_tls(run.environment.tls.phase.end)
     names = node.processes.of(role.name).names
-    gate.at_once(run.environment, Intent.IN_PLACE, run.log, [Stop(node, names)])
-    files = provision_files.read_files(planned, node, master, [role])
-    run.configure(Stage((Task(node.name, (role,), names, tuple(files)),)))
+
+    def install() -> None:
+        files = provision_files.read_files(planned, node, master, [role])
+        run.configure(Stage((Task(node.name, (role,), names, tuple(files)),)))
+
+    gate.at_once(run.environment, Intent.IN_PLACE, run.log, [Stop(node, names)], install)
 
 
 def _close_plain_connections(environment: Environment, node: Node, begun_s: float) -> None:

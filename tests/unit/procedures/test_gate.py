@@ -7,7 +7,8 @@ import pytest
 
 from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gate, reachable, restart
-from redis_ha.cluster.changing.gate import Intent, Stop
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import patience, query
 from redis_ha.errors import CheckFailed, TimedOut, Unreachable, Unwritable
 from redis_ha.nodes import lease

@@ -97,9 +97,7 @@ def environment(folders: Environment, servers: dict[str, Server]) -> Environment
 
 def save(environment: Environment, log: list[str] | None = None) -> list[str]:
     log = [] if log is None else log
-    return gate.save(
-        environment, gate.Stop(environment.node("redis2")), gate.Intent.ROLLING, log.append
-    )
+    return gate.save(environment, gate.Stop(environment.node("redis2")), log.append)
 
 
 def test_saved_settings_are_logged_without_values(
@@ -280,7 +278,10 @@ def test_server_that_cannot_save_blocks_a_restart_but_not_a_stop(
     with pytest.raises(Unwritable, match="No space left on device"):
         save(environment)
     log: list[str] = []
-    gate.at_once(environment.with_handover(is_on=False), gate.Intent.STOP_ALL, log.append)
+    stops = map(gate.Stop, environment.server_nodes)
+    gate.at_once(
+        environment.with_handover(is_on=False), gate.Intent.STOP_ALL, log.append, stops, list
+    )
     assert len(log) == len(environment.server_nodes)
     assert all(
         line.endswith("; settings and users that exist only in memory were not saved")
