@@ -7,10 +7,13 @@ local nodes, the provider stops the processes itself.
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from ipaddress import IPv4Address, ip_address
 
 from redis_ha import state
-from redis_ha.cluster.changing import reachable, restart, wait
+from redis_ha.cluster.changing import gate, reachable, restart, wait
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import peers, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
@@ -317,7 +320,8 @@ def finish(environment: Environment, removal: Removal, snapshot: Snapshot, log: 
 
     if not removal.addresses:
         return snapshot
-    _stop(removal.needed, log)
+    stop = partial(_stop, removal.needed, log)
+    gate.at_once(environment, Intent.REMOVAL, log, map(Stop, removal.needed), stop)
     _drop_links(environment, snapshot, removal.addresses)
     snapshot = wait.wait_for(environment, are_gone, wait.failover_limit_s(environment))
     return restart.reset_sentinels(environment, snapshot, log)

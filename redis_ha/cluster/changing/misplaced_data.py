@@ -24,18 +24,17 @@ def prepare_stop(environment: Environment, nodes: list[Node], log: Log, *, resta
     Raises:
         CheckFailed: one has to keep running.
     """
+    results = for_reachable(nodes, find_fault)
     faults = [
-        fault
-        for name, fault in for_reachable(nodes, find_fault).items()
-        if fault and environment.node(name).units.is_active(REDIS)
+        fault for node in nodes if (fault := results.get(node.name)) and node.units.is_active(REDIS)
     ]
     if not faults:
         return
     snapshot = query.read_snapshot(environment, requires_password=False)
     # A hung server can report no link, but the master has all writes that it has confirmed.
-    copies = {state.name for state in snapshot.nodes if state.link == "up" or state.is_down}
+    unlinked = {state.name for state in snapshot.nodes if state.link != "up" and not state.is_down}
     for fault in faults:
-        is_safe = snapshot.master is not None and fault.node in copies
+        is_safe = snapshot.master is not None and fault.node not in unlinked
         if not is_safe or (restarts and not fault.is_mounted):
             raise _refusal(fault, "Redis was left running")
     if restarts:

@@ -10,6 +10,8 @@ from functools import partial
 import redis
 
 from redis_ha.cluster.changing import gate, hung, wait
+from redis_ha.cluster.changing.gate import Stop
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.certificates import served_certificates
 from redis_ha.cluster.reading.client import Server, redis_client, send
@@ -129,7 +131,8 @@ def _reload_renewed(run: ScriptRun, store: Store) -> None:
     for node in environment.redis_nodes:
         reload(environment, node)
     for node, process in node_certificates.outdated_sentinels(environment):
-        run.step(node, process, partial(node.units.restart, process))
+        restart = partial(run.step, node, process, partial(node.units.restart, process))
+        gate.at_once(environment, Intent.IN_PLACE, run.log, [Stop(node, [process])], restart)
         wait_for_sentinels(environment, node)
 
 

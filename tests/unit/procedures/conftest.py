@@ -1,12 +1,14 @@
 """The fake set. Its time passes without a wait, and its nodes work one after the other."""
 
 from concurrent.futures import Executor, Future
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
 from redis_ha import concurrency, wait
 from redis_ha.backup import rdb
+from redis_ha.cluster.changing import gate
 from redis_ha.monitor import reading
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
@@ -39,6 +41,7 @@ def empty(monkeypatch, own_state):
     monkeypatch.setattr(wait, "time", fake)
     monkeypatch.setattr(concurrency, "ThreadPoolExecutor", InOrder)
     monkeypatch.setattr(rdb, "WORKSPACE", own_state)
+    monkeypatch.setattr(gate, "_run", partial(fake.watch_gate, gate._run))
     return fake
 
 

@@ -228,3 +228,14 @@ def test_switchover_does_not_undo_the_failover_that_it_has_waited_for(fake):
     with pytest.raises(CheckFailed, match=r"redis1 was replaced by redis\d meanwhile"):
         reachable.switch_over(fake.environment, None, fake.log)
     assert len(fake.restarts()) == 1
+
+
+def test_fake_set_fails_a_stop_that_skips_the_gate(fake):
+    with pytest.raises(AssertionError, match="redis2: redis stops without the gate"):
+        fake.environment.node("redis2").units.restart("redis")
+
+
+def test_fake_set_fails_a_change_in_a_dry_run(empty, monkeypatch):
+    monkeypatch.setattr("redis_ha.provision.scripts.ScriptRun.is_check", False)
+    with pytest.raises(AssertionError, match="a dry run has changed the set"):
+        empty.provision(is_check=True)

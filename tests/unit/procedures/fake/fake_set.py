@@ -7,6 +7,7 @@ from functools import cache, partial
 
 from redis_ha import inventory, state
 from redis_ha.cluster.changing import restart
+from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
@@ -123,9 +124,20 @@ class FakeSet:
     def provision(self, **options):
         environment = self.environment
         roles = plan.available_roles(environment)
-        return apply.provision(
-            environment, roles, self.on_step, self.log, ProvisionRequest(**options)
-        )
+        request, count = ProvisionRequest(**options), len(self.events)
+        snapshot = apply.provision(environment, roles, self.on_step, self.log, request)
+        assert not (request.is_check and self.events[count:]), "a dry run has changed the set"
+        return snapshot
+
+    def watch_gate(self, run, stops, intent, work):
+        """Call the gate's `run`, and meanwhile let its servers stop."""
+        servers = {(one.node.address, one.process.name) for stop in stops for one in stop.servers}
+        gates = self.world.open_gates
+        gates.append(lambda *server: intent is Intent.PURGE or server in servers)
+        try:
+            return run(stops, intent, work)
+        finally:
+            gates.pop()
 
     def restart_rolling(self):
         restart.restart_rolling(self.environment, self.log)

@@ -98,6 +98,12 @@ class Machine:
         redis.save()
         return redis
 
+    def require_gate(self, process):
+        """Fail if a command stops a running server that has not passed the gate."""
+        if isinstance(self.running.get(process), Server):
+            has_passed = any(allows(self.address, process) for allows in self.world.open_gates)
+            assert has_passed, f"{self.name}: {process} stops without the gate"
+
     def stop(self, process):
         self._stop(process)
         self.world.react()

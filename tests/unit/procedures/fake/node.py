@@ -42,6 +42,7 @@ class FakeUnits:
 
     def restart(self, unit):
         self._node.require_command("systemctl", "restart", unit)
+        self._node.machine.require_gate(unit)
         self._node.machine.restart(unit)
         self.start(unit)
         return unit in self._node.machine.stubborn

@@ -69,6 +69,7 @@ def configure(machine, call):
         marker = f"{DUE}/{process}"
         is_due = marker in pending or marker in machine.files or process not in machine.running
         if is_due and not call.is_check:
+            machine.require_gate(process)
             if not machine.restart(process):
                 yield f":: {process} failed"
                 raise Refused(machine.log[process])
@@ -88,6 +89,7 @@ def try_configs(machine, call):
 
 def stop(machine, call):
     for process in call.processes:
+        machine.require_gate(process)
         machine.stop(process)
     return ()
 
@@ -97,6 +99,7 @@ def upgrade(machine, call):
         return ["package redis-server 1 2"] if machine.has_update else []
     machine.record("upgrade")
     for process in call.processes:
+        machine.require_gate(process)
         machine.stop(process)
         machine.start(process)
     machine.has_update = False

@@ -52,6 +52,7 @@ class World:
         node_commands: the commands that nodes have received.
         failing_command: the number of the one that times out without effect, counted from 1.
         before_step: what happens once when this many events and node commands have passed.
+        open_gates: for each stop that the gate is running, whether it covers a machine's process.
     """
 
     def __init__(self):
@@ -60,6 +61,7 @@ class World:
         self.now_s, self.interrupt_at = 1000.0, None
         self.changes = self._last_id = 0
         self.actions, self.records_commands = {}, True
+        self.open_gates = []
         self.operator = "192.0.2.1"
         self.node_commands, self.failing_command, self.before_step = [], None, {}
 
