@@ -29,6 +29,7 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, no_
 from redis_ha.provision import (
     application_servers,
     apply,
+    checks,
     config_check,
     inventory_changes,
     machines,
@@ -250,7 +251,7 @@ def _check_running_set(
         _confirm_impact(run, previous)
     if not previous:
         return run.request
-    return replace(run.request, keys_fit=apply.check_previous(run, previous))
+    return replace(run.request, keys_fit=checks.check_previous(run, previous))
 
 
 def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:

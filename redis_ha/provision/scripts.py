@@ -3,7 +3,8 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any, Self
+from functools import wraps
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from redis_ha import interrupt
 from redis_ha.concurrency import for_each
@@ -11,6 +12,7 @@ from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import Node, Script, echo, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
+from redis_ha.provision import files as provision_files
 from redis_ha.provision import hooks
 from redis_ha.provision.files import NodeFile
 from redis_ha.provision.hooks import Payload
@@ -26,6 +28,8 @@ SCRIPT_TIMEOUT_S = 3600
 """An emulated machine can need more than half an hour for the packages of a web node."""
 KERNEL = "provision/common/kernel.sh"
 REPLACED = "provision/common/replaced.sh"
+Arguments = ParamSpec("Arguments")
+Value = TypeVar("Value")
 
 
 @dataclass(frozen=True)
@@ -159,6 +163,15 @@ class ScriptRun:
         """Return True if the roles include Redis or the Sentinels."""
         return any(role.is_clustered for role in self.roles)
 
+    @property
+    def expects_master(self) -> bool:
+        """Return True if the run ends with a master. During a move the guards stay off."""
+        return self.has_servers and not self.request.starts_only_redis
+
+    def read_files(self, node: Node, master: str) -> list[NodeFile]:
+        """Return the files that the roles have on a node, rendered for this master."""
+        return provision_files.read_files(self.environment, node, master, self.roles)
+
     def prepare(self) -> None:
         """Install packages, and create accounts and folders."""
         for_each(self.nodes, self._prepare)
@@ -282,6 +295,20 @@ class ScriptRun:
         if not self.is_check and (text := describe(changed)):
             self.log(f"{node.name} {role}: {text} ({now_s() - start_s:.1f} s)")
         return changed
+
+
+def skipped_in_check(
+    change: Callable[Concatenate[ScriptRun, Arguments], Value],
+) -> Callable[Concatenate[ScriptRun, Arguments], Value | None]:
+    """Mark a change that a dry run neither makes nor reports; it then returns None."""
+
+    @wraps(change)
+    def unless_check(
+        run: ScriptRun, /, *args: Arguments.args, **kwargs: Arguments.kwargs
+    ) -> Value | None:
+        return None if run.is_check else change(run, *args, **kwargs)
+
+    return unless_check
 
 
 def _preparing_scripts(of_roles: Iterable[Role]) -> tuple[str, ...]:

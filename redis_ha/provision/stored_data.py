@@ -19,7 +19,7 @@ from redis_ha.nodes import TRANSFER_S, Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision import scripts as provision_scripts
 from redis_ha.provision.files import DATA, NodeFile
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles import redis
 
 FOLDER, FILE = "appenddirname", "appendfilename"
@@ -107,12 +107,12 @@ def check_renames(files: Mapping[str, Sequence[NodeFile]]) -> None:
             )
 
 
+@skipped_in_check
 def follow_renames(run: ScriptRun, files: Mapping[str, Sequence[NodeFile]]) -> None:
     """If `appenddirname` changes, create the new name as a link to the old directory."""
-    if not run.is_check:
-        renames = {node.name: _renames(files[node.name]) for node in run.nodes}
-        nodes = [node for node in run.nodes if renames[node.name]]
-        for_each(nodes, lambda node: _link_folder(run, node, *renames[node.name][FOLDER]))
+    renames = {node.name: _renames(files[node.name]) for node in run.nodes}
+    nodes = [node for node in run.nodes if renames[node.name]]
+    for_each(nodes, lambda node: _link_folder(run, node, *renames[node.name][FOLDER]))
 
 
 def _renames(files: Sequence[NodeFile]) -> dict[str, tuple[str, str]]:

@@ -32,7 +32,7 @@ from redis_ha.provision import application_servers
 from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles import PROXY
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.redis import ACCOUNT, CONFIG
@@ -121,11 +121,10 @@ def _trust(environment: Environment, store: Store, authorities: str) -> None:
     identity.publish(environment)
 
 
+@skipped_in_check
 def _reload_renewed(run: ScriptRun, store: Store) -> None:
     """Make the servers use certificates that another tool has installed on the nodes."""
     environment = run.environment
-    if run.is_check:
-        return
     node_certificates.trust(environment, store)
     identity.publish(environment)
     for node in environment.redis_nodes:
