@@ -255,7 +255,7 @@ def _comes_up(environment: Environment, master: Node) -> bool:
     needed = environment.topology.redis.min_replicas_to_write
     accept = partial(_is_under_way, master=master.name, needed=needed)
     with suppress(RedisHaError):
-        return accept(wait.wait_for(environment, accept, COMES_UP_S))
+        return accept(wait.wait_at_most(environment, accept, COMES_UP_S))
     return False
 
 

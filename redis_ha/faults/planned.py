@@ -99,7 +99,7 @@ def restore_now(target: Target) -> Iterator[float]:
         tempfile.TemporaryDirectory(prefix="redis-ha-") as folder,
         restore.refusing_writes(environment, master),
     ):
-        wait.wait_for(environment, _has_equal_data, CATCH_UP_S)
+        wait.wait_at_most(environment, _has_equal_data, CATCH_UP_S)
         file = rdb.take(environment.with_tables(Backup()), Path(folder))
         at_s = now_s()
         restore.restore(environment, file, lambda _: None, no_log)

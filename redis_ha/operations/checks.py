@@ -72,7 +72,7 @@ def check_sentinels(environment: Environment) -> SentinelReport:
 
     An unexpected state is polled for a while, because Sentinels refresh it only every 10 s.
     """
-    snapshot = wait.wait_for(environment, _is_final, wait.LEARNS_S)
+    snapshot = wait.wait_at_most(environment, _is_final, wait.LEARNS_S)
     return SentinelReport(environment.choice.name, tuple(judge_sentinels(snapshot)))
 
 

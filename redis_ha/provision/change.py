@@ -147,7 +147,7 @@ def _changed_state(run: ScriptRun, change: CheckedChange) -> Snapshot | None:
     had_hung |= restart.restart_overdue(run.environment, run.environment.server_nodes, run.log)
     if not had_hung and (change.choice.is_selected or not before.masters):
         return None
-    now = wait.wait_for(run.environment, spare.is_calm, wait.FAILOVER_END_S)
+    now = wait.wait_at_most(run.environment, spare.is_calm, wait.FAILOVER_END_S)
     is_same = now.silent == before.silent and spare.master_of(now) in (master, None)
     return None if is_same and not had_hung else now
 

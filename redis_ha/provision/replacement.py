@@ -323,7 +323,7 @@ def finish(environment: Environment, removal: Removal, snapshot: Snapshot, log: 
     stop = partial(_stop, removal.needed, log)
     gate.at_once(environment, Intent.REMOVAL, log, map(Stop, removal.needed), stop)
     _drop_links(environment, snapshot, removal.addresses)
-    snapshot = wait.wait_for(environment, are_gone, wait.failover_limit_s(environment))
+    snapshot = wait.wait_at_most(environment, are_gone, wait.failover_limit_s(environment))
     return restart.reset_sentinels(environment, snapshot, log)
 
 

@@ -34,7 +34,7 @@ def wait_for_problem(environment: Environment, *words: str) -> Snapshot:
     def has_problem(snapshot: Snapshot) -> bool:
         return any(all(word in problem for word in words) for problem in health.problems(snapshot))
 
-    snapshot = wait.wait_for(environment, has_problem, DETECTION_S)
+    snapshot = wait.wait_at_most(environment, has_problem, DETECTION_S)
     assert has_problem(snapshot), health.problems(snapshot)
     return snapshot
 

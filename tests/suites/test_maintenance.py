@@ -33,7 +33,7 @@ def test_no_node_in_maintenance_is_promoted(tmp_path):
         old.units.hold("redis")
         old.units.kill("redis")
         limit_s = environment.topology.sentinel.down_after_s + SENTINEL_S + 1
-        assert not wait.wait_for(environment, lambda now: bool(now.masters), limit_s).masters
+        assert not wait.wait_at_most(environment, lambda now: bool(now.masters), limit_s).masters
         nodes.run("maintenance", "all", "off")
         new = wait.wait_for(environment, lambda now: now.master is not None).master
         assert new not in (None, old.name)

@@ -91,7 +91,9 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
 
         with nodes.environment() as environment:
             environment.node("redis1").units.kill("redis")
-            state = wait.wait_for(environment, lambda now: now.master not in (None, "redis1"), 20)
+            state = wait.wait_at_most(
+                environment, lambda now: now.master not in (None, "redis1"), 20
+            )
         assert state.master in NODES[1:]
         assert nodes.missing(writes) == 0
         assert not source.takes_writes()
@@ -301,7 +303,7 @@ def test_sentinels_know_all_replicas_as_soon_as_they_have_started(source, nodes)
     """A Sentinel that starts before the replicas have joined learns of them only after 10 s."""
     nodes.killed("move.switch:start_services:after", "up", "--from", source.url, "--yes")
     with nodes.environment() as environment:
-        state = wait.wait_for(environment, knows_both_replicas, 5)
+        state = wait.wait_at_most(environment, knows_both_replicas, 5)
     assert knows_both_replicas(state)
 
 

@@ -36,7 +36,9 @@ def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):
             units = environment.node("redis1").units
             units.hold("redis")
             units.kill("redis")
-            state = wait.wait_for(environment, lambda now: now.master not in (None, "redis1"), 20)
+            state = wait.wait_at_most(
+                environment, lambda now: now.master not in (None, "redis1"), 20
+            )
             assert state.master in ("redis2", "redis3")
             assert nodes.missing(writes) == 0
             assert not source.takes_writes()

@@ -103,7 +103,7 @@ def test_users_stay_logged_in_after_the_move_and_a_failover(machines, tmp_path):
             units = environment.node("redis1").units
             units.hold("redis")
             units.kill("redis")
-            wait.wait_for(environment, lambda now: now.master not in (None, "redis1"), 20)
+            wait.wait_at_most(environment, lambda now: now.master not in (None, "redis1"), 20)
             units.start("redis")
             wait.wait_healthy(environment)
         walk.follow(LOAD_SETTINGS)

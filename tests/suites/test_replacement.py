@@ -50,7 +50,7 @@ def test_a_living_master_and_a_dead_replica_are_replaced(machines):
         docker("unpause", dead)
     assert "the firewall keeps it out" in log
     with opened(str(inv.inventory), inv.provider) as environment:
-        later = wait.wait_for(
+        later = wait.wait_at_most(
             environment, lambda now: any(one.strangers for one in now.sentinels), RETURNS_S
         )
     assert not any(sentinel.strangers for sentinel in later.sentinels)

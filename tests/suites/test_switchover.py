@@ -99,7 +99,7 @@ def test_paused_writes_cause_no_failover(environment: Environment) -> None:
     with redis_client(environment, environment.node(str(before))) as client:
         switchover._pause_writes(client, switchover.WRITE_PAUSE_S)
     watched_s = 2 * environment.topology.sentinel.down_after_ms / 1000 + switchover.WRITE_PAUSE_S
-    after = wait.wait_for(environment, lambda now: now.named_master() != before, watched_s)
+    after = wait.wait_at_most(environment, lambda now: now.named_master() != before, watched_s)
     assert (after.master, after.named_master()) == (before, before)
 
 

@@ -250,7 +250,9 @@ def _choose(environment: Environment, stops: Sequence[Stop]) -> tuple[Stop, Snap
         is_down = not any(spare.answers(snapshot, server) for server in first(snapshot).servers)
         return is_down or spare.is_calm(snapshot)
 
-    snapshot = wait.wait_for(environment, is_clear, wait.FAILOVER_END_S, requires_password=False)
+    snapshot = wait.wait_at_most(
+        environment, is_clear, wait.FAILOVER_END_S, requires_password=False
+    )
     return first(snapshot), snapshot
 
 

@@ -122,13 +122,23 @@ def wait_for(
 ) -> Snapshot:
     """Return the first snapshot that `accept` approves, or the last one after the timeout.
 
-    A timeout of `SETTLE_S` or more counts from the last progress of a load, a sync or a rewrite. A
-    shorter one is fixed: its caller asks whether the set is ready now.
+    The timeout counts from the last progress of a load, a sync or a rewrite.
     """
     read = _reader(environment, snapshot, requires_password=requires_password)
-    if timeout_s < SETTLE_S:
-        return poll(read, accept=accept, timeout_s=timeout_s)
     return while_progressing(read, accept, Deadline(timeout_s))
+
+
+def wait_at_most(
+    environment: Environment,
+    accept: Accept,
+    timeout_s: float,
+    *,
+    snapshot: Snapshot | None = None,
+    requires_password: bool = True,
+) -> Snapshot:
+    """Like `wait_for`, with a fixed timeout: the caller asks whether the set is ready now."""
+    read = _reader(environment, snapshot, requires_password=requires_password)
+    return poll(read, accept=accept, timeout_s=timeout_s)
 
 
 def require(
@@ -204,9 +214,9 @@ def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None)
 
     def is_calm(snapshot: Snapshot) -> bool:
         is_held = not snapshot.masters and not any(replica.follows for replica in snapshot.replicas)
-        return _no_failover(snapshot) or (is_held and _stays_held(environment, snapshot))
+        return _has_final_roles(snapshot) or (is_held and _stays_held(environment, snapshot))
 
-    return wait_for(environment, is_calm, FAILOVER_END_S, snapshot=snapshot)
+    return wait_at_most(environment, is_calm, FAILOVER_END_S, snapshot=snapshot)
 
 
 def _stays_held(environment: Environment, snapshot: Snapshot) -> bool:
@@ -214,7 +224,8 @@ def _stays_held(environment: Environment, snapshot: Snapshot) -> bool:
     return guarded.is_stuck or (guarded.is_waiting and any(node.is_down for node in snapshot.nodes))
 
 
-def _no_failover(snapshot: Snapshot) -> bool:
+def _has_final_roles(snapshot: Snapshot) -> bool:
+    """Return True once no server will rewrite its file. Replicas do so after `spare.is_calm`."""
     if health.all_servers_up(snapshot) or snapshot.named_master() is None:  # or no Sentinel can act
         return True
     is_stuck = health.needs_intervention(snapshot)
@@ -234,10 +245,10 @@ def _wait_for_goal(
     environment: Environment, goal: str, accept: Accept, timeout_s: float, snapshot: Snapshot | None
 ) -> Snapshot:
     deadline = Deadline(timeout_s)
-    snapshot = wait_for(environment, accept, min(timeout_s, STUCK_S), snapshot=snapshot)
+    snapshot = wait_at_most(environment, accept, min(timeout_s, STUCK_S), snapshot=snapshot)
     if not accept(snapshot) and not health.needs_intervention(snapshot):
         if timeout_s < SETTLE_S:
-            snapshot = wait_for(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
+            snapshot = wait_at_most(environment, accept, timeout_s - STUCK_S, snapshot=snapshot)
         else:
             read = _reader(environment, snapshot)
             snapshot = while_progressing(read, accept, deadline, f"the set is {goal}")

@@ -67,7 +67,7 @@ def kill_master(environment: Environment) -> None:
     old = environment.node(str(query.read_snapshot(environment).master))
     old.units.hold("redis")
     old.units.kill("redis")
-    snapshot = wait.wait_for(
+    snapshot = wait.wait_at_most(
         environment, lambda now: now.master not in (None, old.name), TAKES_OVER_S
     )
     old.units.start("redis")

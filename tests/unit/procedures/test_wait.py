@@ -62,7 +62,7 @@ def test_old_priority_is_healthy_but_not_settled(fake, unsettled):
 
 
 def test_last_snapshot_is_returned_after_a_timeout(fake, unsettled):
-    last = wait.wait_for(fake.environment, health.priorities_known, 0, snapshot=unsettled)
+    last = wait.wait_at_most(fake.environment, health.priorities_known, 0, snapshot=unsettled)
     assert last is unsettled
 
 
