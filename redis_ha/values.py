@@ -7,10 +7,10 @@ docstring below a key describes the key.
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from fnmatch import fnmatchcase
 from ipaddress import IPv4Network, IPv6Network, ip_network
-from typing import Annotated, Any, TypeVar, dataclass_transform
+from typing import Annotated, Any, TypeVar, dataclass_transform, get_args
 
 import pydantic
 from pydantic import (
@@ -37,6 +37,28 @@ def table(kind: type[Kind]) -> type[Kind]:
         frozen=True, config=ConfigDict(extra="forbid", strict=True)
     )(kind)  # type: ignore[assignment]
     return table_class
+
+
+@dataclass(frozen=True)
+class Setting:
+    """Marks a key of `[redis]` or `[sentinel]` as the value of a directive.
+
+    Args:
+        asks_when_lowered: a lower value than a colleague has applied needs a confirmation.
+    """
+
+    directive: str
+    asks_when_lowered: bool = False
+
+
+def settings_of(name: str, kind: Any) -> dict[str, Setting]:
+    """Return the settings of a table, by keys such as `redis.port`."""
+    return {
+        f"{name}.{field.name}": mark
+        for field in fields(kind)
+        for mark in get_args(field.type)
+        if isinstance(mark, Setting)
+    }
 
 
 @dataclass(frozen=True)

@@ -26,8 +26,8 @@ from redis_ha.inventory.files import (
 from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
-from redis_ha.roles.redis import SENTINEL_KEYS, Redis
-from redis_ha.roles.sentinel import Sentinel
+from redis_ha.roles.redis import Redis
+from redis_ha.roles.sentinel import SENTINEL_KEYS, Sentinel
 from redis_ha.text import (
     MAX_ERRORS,
     REQUIRED,

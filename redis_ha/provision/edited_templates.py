@@ -18,7 +18,7 @@ SUBJECT = "template "
 """Starts the name under which the records keep the author of a line."""
 CONDITIONAL = config_file.WRITTEN | config_file.SOMETIMES
 """Settings that the shipped templates render only for some nodes or inventories."""
-DIRECTIVES = {redis.NAME: redis.REDIS_KEYS, sentinel.NAME: redis.SENTINEL_KEYS}
+DIRECTIVES = {redis.NAME: redis.REDIS_KEYS, sentinel.NAME: sentinel.SENTINEL_KEYS}
 LOGINS = {
     redis.NAME: ("user default", "masteruser"),
     sentinel.NAME: ("user default", "sentinel sentinel-user", "sentinel auth-user"),

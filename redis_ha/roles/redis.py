@@ -26,65 +26,17 @@ from redis_ha.values import (
     Natural,
     Port,
     Purpose,
+    Setting,
     Size,
     Unique,
+    settings_of,
     table,
 )
 
 DirectiveValues = Mapping[str, bool | int | str]
 
-REDIS_KEYS = {
-    "bind": "",
-    "port": "redis.port",
-    "protected-mode": "",
-    "daemonize": "",
-    "logfile": "",
-    "dir": "",
-    "databases": "redis.databases",
-    "requirepass": "REDIS_HA_REDIS_PASSWORD",
-    "masterauth": "REDIS_HA_REDIS_PASSWORD",
-    "replica-announce-ip": "",
-    "replica-priority": "nodes.priority",
-    "replicaof": "nodes.priority",
-    "min-replicas-to-write": "redis.min_replicas_to_write",
-    "min-replicas-max-lag": "redis.min_replicas_max_lag",
-    "repl-backlog-size": "",
-    "repl-diskless-sync": "",
-    "repl-diskless-sync-delay": "",
-    "appendonly": "",
-    "appendfsync": "redis.appendfsync",
-    "save": "",
-    "maxmemory": "redis.maxmemory",
-    "maxmemory-policy": "redis.maxmemory_policy",
-    "lazyfree-lazy-user-flush": "",
-}
-"""The directives of the template for redis.conf, with the inventory key or environment variable
-that sets them; empty if they are fixed."""
 BACKLOG_SIZE = "repl-backlog-size"
-"""The one among them that `directives` may set."""
-SENTINEL_KEYS = {
-    "bind": "",
-    "port": "nodes.sentinels",
-    "protected-mode": "",
-    "daemonize": "",
-    "logfile": "",
-    "dir": "",
-    "requirepass": "REDIS_HA_SENTINEL_PASSWORD",
-    "sentinel sentinel-pass": "REDIS_HA_SENTINEL_PASSWORD",
-    "sentinel resolve-hostnames": "",
-    "sentinel announce-hostnames": "",
-    "sentinel announce-ip": "",
-    "sentinel announce-port": "nodes.sentinels",
-    "sentinel deny-scripts-reconfig": "",
-    "sentinel monitor": "sentinel.quorum",
-    "sentinel auth-pass": "REDIS_HA_REDIS_PASSWORD",
-    "sentinel down-after-milliseconds": "sentinel.down_after_ms",
-    "sentinel failover-timeout": "sentinel.failover_timeout_ms",
-    "sentinel parallel-syncs": "sentinel.parallel_syncs",
-    "sentinel notification-script": "sentinel.notification_script",
-    "sentinel client-reconfig-script": "sentinel.client_reconfig_script",
-}
-"""The same for sentinel.conf."""
+"""The one directive of the template that `directives` may set."""
 ALIASES = {
     "slaveof": "replicaof",
     "slave-priority": "replica-priority",
@@ -94,14 +46,6 @@ ALIASES = {
     "primaryauth": "masterauth",
 }
 """Other names of these directives."""
-ADOPTED_KEYS = {
-    **{name: key for name, key in REDIS_KEYS.items() if key and name != "appendfsync"},
-    "dir": "adopted.data",
-    "logfile": "adopted.redis_log",
-    **dict.fromkeys(("bind", "daemonize", "replica-announce-ip"), "the server's own file"),
-}
-"""The directives that the inventory of an adopted Redis must not have. It may have `appendfsync`,
-which has more values than the key."""
 LOCAL_DIRECTIVES = ("user", "aclfile", "include", "loadmodule", "rename-command")
 """Not allowed in inventories, because nodes may have different ones. Existing lines in the files
 stay."""
@@ -162,33 +106,40 @@ SHORTEST_LAG_S = 1
 class Redis:
     """Settings of all Redis servers; times in seconds."""
 
-    port: Port = 6379
+    port: Annotated[Port, Setting("port")] = 6379
     """The port of all Redis servers."""
-    maxmemory: Size = "256mb"
+    maxmemory: Annotated[Size, Setting("maxmemory")] = "256mb"
     """The memory limit of each Redis."""
-    maxmemory_policy: Literal[
-        "noeviction",
-        "volatile-ttl",
-        "volatile-lru",
-        "volatile-lfu",
-        "volatile-random",
-        "allkeys-lru",
-        "allkeys-lfu",
-        "allkeys-random",
+    maxmemory_policy: Annotated[
+        Literal[
+            "noeviction",
+            "volatile-ttl",
+            "volatile-lru",
+            "volatile-lfu",
+            "volatile-random",
+            "allkeys-lru",
+            "allkeys-lfu",
+            "allkeys-random",
+        ],
+        Setting("maxmemory-policy"),
     ] = "volatile-ttl"
     """The keys that Redis evicts at the memory limit."""
-    databases: Annotated[int, Field(ge=1, le=1024)] = 16
+    databases: Annotated[int, Field(ge=1, le=1024), Setting("databases")] = 16
     """The number of databases."""
-    min_replicas_to_write: Natural = 1
+    min_replicas_to_write: Annotated[
+        Natural, Setting("min-replicas-to-write", asks_when_lowered=True)
+    ] = 1
     """The master accepts writes only if at least this many replicas are connected."""
     # The schema shows the value of a new set, which `Inventory.with_default_lag` fills in.
     min_replicas_max_lag: Annotated[
-        int, Field(ge=1, le=3600, json_schema_extra={"default": FENCED_LAG_S})
+        int,
+        Field(ge=1, le=3600, json_schema_extra={"default": FENCED_LAG_S}),
+        Setting("min-replicas-max-lag"),
     ] = SHORTEST_LAG_S
     """Such a replica must have sent a message within this time, in seconds. The default grows with
     a `sentinel.down_after_ms` above 4500. It is 1 if that time is below 2000, if the hand-over is
     off, or if the set is adopted."""
-    appendfsync: Literal["everysec", "always"] | None = None
+    appendfsync: Annotated[Literal["everysec", "always"] | None, Setting("appendfsync")] = None
     """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
     key it is `everysec`; an adopted server keeps its own."""
     restart_grace_s: Natural = 600
@@ -254,6 +205,36 @@ class Redis:
         return directive_lines(directives)
 
 
+SETTINGS = settings_of(NAME, Redis)
+REDIS_KEYS = {
+    "bind": "",
+    "protected-mode": "",
+    "daemonize": "",
+    "logfile": "",
+    "dir": "",
+    "requirepass": "REDIS_HA_REDIS_PASSWORD",
+    "masterauth": "REDIS_HA_REDIS_PASSWORD",
+    "replica-announce-ip": "",
+    "replica-priority": "nodes.priority",
+    "replicaof": "nodes.priority",
+    "repl-backlog-size": "",
+    "repl-diskless-sync": "",
+    "repl-diskless-sync-delay": "",
+    "appendonly": "",
+    "save": "",
+    "lazyfree-lazy-user-flush": "",
+    **{setting.directive: key for key, setting in SETTINGS.items()},
+}
+"""The directives of the template for redis.conf, with the inventory key or environment variable
+that sets them; empty if they are fixed."""
+ADOPTED_KEYS = {
+    **{name: key for name, key in REDIS_KEYS.items() if key and name != "appendfsync"},
+    "dir": "adopted.data",
+    "logfile": "adopted.redis_log",
+    **dict.fromkeys(("bind", "daemonize", "replica-announce-ip"), "the server's own file"),
+}
+"""The directives that the inventory of an adopted Redis must not have. It may have `appendfsync`,
+which has more values than the key."""
 SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
 BACKLOG, BACKLOG_PARTS = 32 << 20, 8
 """The size of the replication backlog, capped at this fraction (1/N) of `maxmemory`."""

@@ -18,7 +18,17 @@ from redis_ha.roles.process import Process, Program
 from redis_ha.roles.redis import ACCOUNT, FOLDER
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.templates import read_source, render
-from redis_ha.values import HOUR_MS, Contradiction, Directives, Positive, ScriptPath, Word, table
+from redis_ha.values import (
+    HOUR_MS,
+    Contradiction,
+    Directives,
+    Positive,
+    ScriptPath,
+    Setting,
+    Word,
+    settings_of,
+    table,
+)
 
 UNIT_CONFIGS = {
     DEFAULT_LAYOUT.unit("sentinel"): "sentinel.conf",
@@ -106,23 +116,27 @@ those intervals, and the Sentinel that completes the quorum asks at once anyway.
 class Sentinel:
     """Settings of all Sentinels; times in milliseconds."""
 
-    quorum: Positive = 2
+    quorum: Annotated[Positive, Setting("sentinel monitor", asks_when_lowered=True)] = 2
     """The number of Sentinels that must agree that the master is down."""
     master_name: Word = "mymaster"
     """The name by which clients ask the Sentinels for the master."""
-    down_after_ms: Annotated[int, Field(ge=100, le=HOUR_MS)] = 2000
+    down_after_ms: Annotated[
+        int, Field(ge=100, le=HOUR_MS), Setting("sentinel down-after-milliseconds")
+    ] = 2000
     """A Sentinel considers a server down if it has not replied for this time, in milliseconds."""
-    failover_timeout_ms: Annotated[int, Field(ge=1000, le=HOUR_MS)] = 10000
+    failover_timeout_ms: Annotated[
+        int, Field(ge=1000, le=HOUR_MS), Setting("sentinel failover-timeout")
+    ] = 10000
     """The timeout of a failover, in milliseconds. After twice this time the Sentinels try again."""
-    parallel_syncs: Annotated[int, Field(ge=1, le=1000)] = 1
+    parallel_syncs: Annotated[int, Field(ge=1, le=1000), Setting("sentinel parallel-syncs")] = 1
     """The number of replicas that sync with a new master at the same time."""
     handover: bool | None = None
     """Whether the guard of a master that crashes or stops collects the votes and promotes a replica
     at once. Without this key, a new set gets the hand-over, and any other keeps what it has."""
-    notification_script: ScriptPath = ""
+    notification_script: Annotated[ScriptPath, Setting("sentinel notification-script")] = ""
     """A script that each Sentinel runs for every warning, with the event and its description. The
     path is relative to the inventory's folder."""
-    client_reconfig_script: ScriptPath = ""
+    client_reconfig_script: Annotated[ScriptPath, Setting("sentinel client-reconfig-script")] = ""
     """A script that each Sentinel runs when another node becomes master. Its arguments are the
     master's name, `leader` or `observer`, `start`, and address and port of the old and of the new
     master."""
@@ -160,6 +174,27 @@ class Sentinel:
     def ping_ms(self) -> int:
         """Return the interval of PING that redis-ha sets."""
         return QUICK_PING_MS if self.handover else PING_MS
+
+
+SETTINGS = settings_of(NAME, Sentinel)
+SENTINEL_KEYS = {
+    "bind": "",
+    "port": "nodes.sentinels",
+    "protected-mode": "",
+    "daemonize": "",
+    "logfile": "",
+    "dir": "",
+    "requirepass": "REDIS_HA_SENTINEL_PASSWORD",
+    "sentinel sentinel-pass": "REDIS_HA_SENTINEL_PASSWORD",
+    "sentinel resolve-hostnames": "",
+    "sentinel announce-hostnames": "",
+    "sentinel announce-ip": "",
+    "sentinel announce-port": "nodes.sentinels",
+    "sentinel deny-scripts-reconfig": "",
+    "sentinel auth-pass": "REDIS_HA_REDIS_PASSWORD",
+    **{setting.directive: key for key, setting in SETTINGS.items()},
+}
+"""Like `REDIS_KEYS`, for sentinel.conf."""
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
@@ -210,10 +245,8 @@ def _periods_script(topology: Any) -> str:
 def contradictions(topology: Any) -> Iterator[Contradiction]:
     """Check directives, quorum and scripts."""
     settings = topology.table(Sentinel)
-    without_prefix = {
-        name.removeprefix(f"{NAME} "): key for name, key in redis.SENTINEL_KEYS.items()
-    }
-    rendered = without_prefix | redis.SENTINEL_KEYS
+    without_prefix = {name.removeprefix(f"{NAME} "): key for name, key in SENTINEL_KEYS.items()}
+    rendered = without_prefix | SENTINEL_KEYS
     yield from redis.directive_contradictions(NAME, settings.directives, rendered)
     count = sum(len(node.sentinels) for node in topology.nodes)
     if not count:

@@ -1,12 +1,14 @@
 """The rule for each inventory key: how the nodes record it, and if a change needs confirmation.
 
-A new key needs a row in `RULES`. The tables of additional roles have none, and count as `SECRET`.
+A new key needs a row in `RULES`, unless it is a `Setting`. The tables of additional roles have
+none, and count as `SECRET`.
 """
 
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from hashlib import sha256
+from operator import attrgetter
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -15,6 +17,7 @@ from redis_ha.cluster.reading.config_file import PASSWORD
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.files import NODES
 from redis_ha.inventory.model import Backup, tables
+from redis_ha.roles import redis, sentinel
 
 Table = dict[str, Any]
 Tables = dict[str, Any]
@@ -102,6 +105,10 @@ SERVICES = Rule(is_compared=False)
 """Determines which services run where. Removing a service needs confirmation."""
 
 RULES: Mapping[str, Rule] = {
+    **{
+        key: Rule(_when_lowered(attrgetter(key))) if setting.asks_when_lowered else SHOWN
+        for key, setting in (redis.SETTINGS | sentinel.SETTINGS).items()
+    },
     "nodes.name": SHOWN,
     "nodes.host": UNCOMPARED,
     "nodes.roles": SERVICES,
@@ -110,24 +117,13 @@ RULES: Mapping[str, Rule] = {
     "nodes.memory_mb": SHOWN,
     "nodes.address": SERVICES,
     "nodes.login": UNCOMPARED,
-    "redis.port": SHOWN,
-    "redis.maxmemory": SHOWN,
-    "redis.maxmemory_policy": SHOWN,
-    "redis.databases": SHOWN,
-    "redis.min_replicas_to_write": Rule(
-        _when_lowered(lambda inventory: inventory.redis.min_replicas_to_write)
-    ),
     "redis.min_replicas_max_lag": Rule(_raises_lag),
     "redis.appendfsync": Rule(_when_lowered(_durability)),
     "redis.restart_grace_s": SHOWN,
     "redis.purposes": SHOWN,
     "redis.directives": Rule(_when_lowered(_durability), record=_without_passwords),
     "redis.product": SHOWN,
-    "sentinel.quorum": Rule(_when_lowered(lambda inventory: inventory.sentinel.quorum)),
     "sentinel.master_name": SHOWN,
-    "sentinel.down_after_ms": SHOWN,
-    "sentinel.failover_timeout_ms": SHOWN,
-    "sentinel.parallel_syncs": SHOWN,
     "sentinel.handover": SHOWN,
     "sentinel.notification_script": PATH,
     "sentinel.client_reconfig_script": PATH,

@@ -12,6 +12,7 @@ from redis_ha.inventory.access import USER_DIRECTIVES
 from redis_ha.provision import files
 from redis_ha.roles import redis, registry
 from redis_ha.roles.redis import DEFAULT_DIRECTIVES
+from redis_ha.roles.sentinel import SENTINEL_KEYS
 from redis_ha.templates import FILES
 from tests.unit.inventory import toml
 
@@ -122,7 +123,7 @@ def test_invalid_directive_is_refused(
         ),
         (
             "sentinel/redis-sentinel.conf.j2",
-            {*redis.SENTINEL_KEYS, *USER_DIRECTIVES["sentinel"], *TLS_DIRECTIVES},
+            {*SENTINEL_KEYS, *USER_DIRECTIVES["sentinel"], *TLS_DIRECTIVES},
         ),
     ],
 )
@@ -134,7 +135,7 @@ def test_directives_of_templates_are_known(source: str, names: set[str]) -> None
 
 
 def test_suggested_keys_exist() -> None:
-    names = {**redis.REDIS_KEYS, **redis.SENTINEL_KEYS}.values()
+    names = {**redis.REDIS_KEYS, **SENTINEL_KEYS}.values()
     suggestions = {name for name in names if "." in name and not name.startswith("nodes.")}
     keys = {
         f"{name}.{item.name}"
