@@ -9,6 +9,7 @@ from pathlib import Path
 from redis_ha.backup import history, hold, restore, rewind, source, undo
 from redis_ha.backup.plan import Plan
 from redis_ha.cluster.changing import reachable
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.nodes.environment import Environment
@@ -58,6 +59,7 @@ class RestoreRequest:
         with ExitStack() as stack:
             if not (self.file and is_check):
                 stack.enter_context(environment.changing())
+                stack.enter_context(patient())  # a short stall must not decide which node is used
             other_instances.require_separate(environment, touches_data=not self.without)
             if self.file:
                 file = stack.enter_context(source.opened(Path(self.file).expanduser(), self.key))
