@@ -8,7 +8,7 @@ node, so it survives a reboot, and the other guards can report it while the node
 from collections.abc import Iterator, Sequence
 
 from redis_ha.cluster.changing import reachable, wait
-from redis_ha.cluster.judging import guards, health
+from redis_ha.cluster.judging import guards, health, spare
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.maintenance import PAUSED, is_paused
 from redis_ha.cluster.reading.patience import patient
@@ -161,9 +161,10 @@ def _move_master(environment: Environment, name: str, log: Log) -> None:
         if node.name in guarded.reports
         and node.address in guarded.reports[node.name].in_maintenance
     }
-    others = _in_sync(snapshot) - excluded - {name}
-    needed = environment.topology.redis.min_replicas_to_write + 1
-    if len(others) < needed:
+    working = _in_sync(snapshot) - excluded
+    min_replicas = environment.topology.redis.min_replicas_to_write
+    if not spare.are_enough(working, [name], min_replicas):
+        needed, others = min_replicas + 1, working - {name}
         raise CheckFailed(
             f"without {name} the set would reject writes: it needs {needed} nodes that are in "
             f"sync and not in maintenance, and {len(others)} would be left; nothing was changed",

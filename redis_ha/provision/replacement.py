@@ -14,6 +14,7 @@ from redis_ha import state
 from redis_ha.cluster.changing import gate, reachable, restart, wait
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
+from redis_ha.cluster.judging import spare
 from redis_ha.cluster.reading import peers, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
@@ -348,7 +349,7 @@ def _needs_leaving_nodes(
     }
     replicas = max(1, environment.topology.redis.min_replicas_to_write)
     is_existing = isinstance(environment.provider, ExistingMachines)
-    return is_existing and len(in_sync.difference(leaving)) <= replicas
+    return is_existing and not spare.are_enough(in_sync, leaving, replicas)
 
 
 def _require_new_names(environment: Environment, needed: Sequence[Node]) -> None:

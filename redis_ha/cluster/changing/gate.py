@@ -226,11 +226,22 @@ def _prepare_next(
         _check_disks(environment, [stop], intent.steps, log)
         now = _wait_until_spare(environment, intent, log, stop)
         if spare.master_of(now) == spare.master_of(before):
+            _warn_of_maintenance(environment, stop, now, log)
             return stop, now
     raise CheckFailed(
         f"stopped before {stop.name}: the master keeps changing",
         fix="repeat the command when the set is calm",
     )
+
+
+def _warn_of_maintenance(environment: Environment, stop: Stop, now: Snapshot, log: Log) -> None:
+    """Warn if writes will depend on a replica that an operator may be about to reboot."""
+    linked = [replica for replica in now.replicas if replica.link == "up"]
+    names = [node.name for node in linked if node.is_in_maintenance and node.name != stop.name]
+    working = {now.master, *(replica.name for replica in linked)}
+    needed = environment.topology.redis.min_replicas_to_write
+    if stop.has_redis and names and not spare.are_enough(working, [stop.name, *names], needed):
+        log(f"warning: while {stop.name} restarts, writes need {', '.join(names)} (in maintenance)")
 
 
 def _choose(environment: Environment, stops: Sequence[Stop]) -> tuple[Stop, Snapshot]:

@@ -178,7 +178,10 @@ def _outdated(snapshot: Snapshot) -> dict[str, str]:
 
 
 def can_reset(snapshot: Snapshot) -> bool:
-    """Return True if a Sentinel would rediscover all other servers after a reset."""
+    """Return True if a Sentinel would rediscover all other servers after a reset.
+
+    `spare.is_calm` is not enough: it finds them only through a master that it reaches itself.
+    """
     return health.all_servers_up(snapshot) and all(
         sentinel.master_seen and sentinel.master_seen.flags == CALM
         for sentinel in snapshot.sentinels

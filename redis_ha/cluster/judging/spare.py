@@ -1,5 +1,7 @@
 """Which servers work, and which of them the set can spare during a rolling change."""
 
+from collections.abc import Collection
+
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading.client import Server
 from redis_ha.cluster.state import Snapshot
@@ -37,6 +39,11 @@ def works(snapshot: Snapshot, server: Server) -> bool:
     return any(state.quorum_ok for state in snapshot.sentinels if (state.node, state.port) == place)
 
 
+def are_enough(working: Collection[object], leaving: Collection[str], min_replicas: int) -> bool:
+    """Return True if the working nodes that stay make up a master and the replicas for a write."""
+    return len({*working} - {*leaving}) > min_replicas
+
+
 def is_spare(environment: Environment, name: str, snapshot: Snapshot) -> bool:
     """Return False if writes need the Redis of this node, although the set has enough nodes."""
     linked = {replica.name for replica in snapshot.replicas if replica.link == "up"}
@@ -46,4 +53,4 @@ def is_spare(environment: Environment, name: str, snapshot: Snapshot) -> bool:
     limits = (master.settings.get("min-replicas-to-write") for master in snapshot.masters)
     needed = max(map(int, filter(None, limits)), default=configured)
     other_replicas = len(snapshot.nodes) - 2
-    return other_replicas < needed or len(linked) - 1 >= needed
+    return other_replicas < needed or are_enough({*linked, snapshot.master}, [name], needed)

@@ -12,7 +12,7 @@ from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import patience, query
 from redis_ha.errors import CheckFailed, TimedOut, Unreachable, Unwritable
 from redis_ha.nodes import lease
-from redis_ha.operations import lifecycle
+from redis_ha.operations import lifecycle, maintenance
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.world import Refused
 from tests.unit.procedures.state_folders import lose_folder, recover
@@ -239,3 +239,9 @@ def test_fake_set_fails_a_change_in_a_dry_run(empty, monkeypatch):
     monkeypatch.setattr("redis_ha.provision.scripts.ScriptRun.is_check", False)
     with pytest.raises(AssertionError, match="a dry run has changed the set"):
         empty.provision(is_check=True)
+
+
+def test_restart_warns_if_writes_need_a_replica_in_maintenance(fake):
+    maintenance.begin(fake.environment, "redis3", fake.log)
+    restart_redis2(fake, Intent.ROLLING)
+    assert "warning: while redis2 restarts, writes need redis3 (in maintenance)" in fake.lines
