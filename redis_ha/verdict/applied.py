@@ -1,4 +1,4 @@
-"""Report an inventory that existing machines have not applied, instead of its symptoms."""
+"""If the inventory is not applied yet, report only that."""
 
 from collections.abc import Iterator
 from dataclasses import replace

@@ -79,19 +79,21 @@ SAME_WAITS = {
     **dict.fromkeys(("provision.redis", "provision.sentinel", "provision.guard"), "provision"),
 }
 """Tasks that are part of a scenario, or use the same function."""
-START_NO_REDIS = (
-    *("adopt", "benchmark", "certificates.", "ci", "commander.", "connect", "engine.", "hosts"),
-    *("init", "leave", "monitor.", "provision.", "report", "reset-master", "run", "secrets.export"),
-    *("secrets.import", "secrets.rotate", "shell", "switchover", "test", "typo3.", "vagrant."),
-    "write-and-read",
-)
+START_NO_REDIS = {
+    *("adopt", "benchmark", "certificates.renew", "ci", "commander.package", "connect"),
+    *("engine.install", "engine.stop", "hosts", "init", "leave", "monitor.rules"),
+    *("monitor.services", "provision.commander", "provision.proxy", "provision.typo3"),
+    *("provision.web", "report", "report.timeline", "reset-master", "run", "secrets.export"),
+    *("secrets.import", "secrets.rotate", "shell", "switchover", "test", "typo3.ddev"),
+    *("typo3.extension", "typo3.sync", "vagrant.box", "vagrant.install", "write-and-read"),
+}
 
 
 def test_every_changing_task_is_classified():
     tasks = program.shortest(namespace())
     changing = {name for name, task in tasks.items() if effects.is_changing(task.body, {})}
     others = changing - SCENARIOS.keys() - SAME_WAITS.keys()
-    assert [name for name in others if not name.startswith(START_NO_REDIS)] == []
+    assert others == START_NO_REDIS
 
 
 def run(nodes, step):

@@ -10,7 +10,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import audit
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv
-from tests.suites.support.machines import USER, Machines, machines
+from tests.suites.support.machines import USER, Machines, machines, shell
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.week, pytest.mark.timeout(900)]
@@ -31,12 +31,6 @@ OBSTACLES = {
     ),
 }
 """The commands that cause and remove each obstacle, by its words in the message."""
-
-
-def shell(machines: Machines, command: str, name: str = "server3") -> str:
-    return (
-        machines.environment.node(name).run("sh", "-ec", command, sudo=True, timeout_s=600).stdout
-    )
 
 
 @contextmanager
@@ -124,10 +118,11 @@ def test_lock_ends_with_a_killed_command(inv: Inv, machines: Machines) -> None:
 
 def test_restore_needs_room_for_the_old_data(inv: Inv, machines: Machines, tmp_path: Path) -> None:
     file = inv("backup", "--to", str(tmp_path), "--json").record["path"]
+    before = shell(machines, "ls /var/lib/redis", "server1")
     with obstacle(
         machines, "mount -t tmpfs -o size=4k full /var/lib/redis", "umount /var/lib/redis"
     ):
         result = inv("restore", file, "--yes")
     assert result.status == 1
     assert "redis3: /var/lib/redis has 1 MiB free" in result.error
-    assert shell(machines, "ls /var/lib/redis", "server1").split() == ["appendonlydir"]
+    assert shell(machines, "ls /var/lib/redis", "server1") == before

@@ -34,7 +34,7 @@ def section(effect: Effect) -> str:
     return f"\n### {effect.capitalize()}\n\n{HEADER}{rows}"
 
 
-def test_manual_has_the_tables_of_the_code() -> None:
+def test_generated_tables_are_up_to_date() -> None:
     """`GOLDEN=write` updates the page."""
     expected = PAGE.read_text().partition("\n### ")[0] + "".join(map(section, Effect))
     if os.environ.get("GOLDEN") == "write":

@@ -3,6 +3,7 @@
 import random
 import re
 from collections import Counter
+from datetime import UTC, datetime
 from functools import partial
 
 import pytest
@@ -195,9 +196,9 @@ def stall(fake, role, seconds):
         server.stall(seconds)
 
 
-def check_stall(reference, step):
+def check_stall(reference, step, rotation=0):
     """Neighbouring steps get different kinds of stall."""
-    role, seconds = STALLS[step % len(STALLS)]
+    role, seconds = STALLS[(step + rotation) % len(STALLS)]
     print(f"{role} stalls for {seconds} s at step {step}")  # noqa: T201 - shown after a failure
     reference.load().before_step[step] = partial(stall, reference.fake, role, seconds)
     error = reference.attempt()
@@ -230,8 +231,8 @@ def test_sample_of_stalls_and_failing_commands_does_no_harm(empty, name):
 @pytest.mark.parametrize("name", PROCEDURES)
 def test_stall_at_any_step_does_no_harm(empty, name):
     reference = Reference(empty, PROCEDURES[name])
-    for step in range(reference.steps):
-        check_stall(reference, step)
+    for step in range(reference.steps):  # each step gets another kind of stall every day
+        check_stall(reference, step, datetime.now(UTC).toordinal())
 
 
 @pytest.mark.night
