@@ -248,7 +248,7 @@ def _earlier_copy(source: str, start: int, content: bytes | mmap.mmap) -> str:
     for entry in os.listdir(folder):
         if entry.startswith(f"{name}.") and entry.endswith(f"-{start}.cut"):
             with suppress(OSError), mapped(f"{folder}/{entry}") as copy, memoryview(copy) as view:
-                if view == content:
+                if view == memoryview(content):
                     return f"{folder}/{entry}"
     return ""
 
