@@ -230,7 +230,7 @@ def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     if choice.stops_all(snapshot):
         run.log(f"all servers stop, and start with the data of {choice.master}")
         nodes = environment.server_nodes
-        stops = (Stop(node, is_discarded=node.name != choice.master) for node in nodes)
+        stops = (Stop(node, saves=node.name == choice.master) for node in nodes)
         stop = partial(stored_data.stop_servers, run, nodes)
         gate.at_once(environment, Intent.STOP_ALL, run.log, stops, stop)
         snapshot = query.read_snapshot(environment)

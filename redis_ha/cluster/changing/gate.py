@@ -55,13 +55,13 @@ class Stop:
     Args:
         processes: their names; None for all servers of the node.
         leaving: those that do not start again.
-        is_discarded: they get the data of another node, so they save nothing.
+        saves: False if they get the data of another node, or cannot be asked.
     """
 
     node: Node
     processes: Collection[str] | None = None
     leaving: Collection[str] = ()
-    is_discarded: bool = False
+    saves: bool = True
 
     @property
     def name(self) -> str:
@@ -99,7 +99,7 @@ def at_once(
     steps, stops = intent.steps, list(stops)
     with patient():
         if steps.saving is not Saving.NOTHING:
-            kept = [stop for stop in stops if not stop.is_discarded]
+            kept = [stop for stop in stops if stop.saves]
             for_each(kept, lambda stop: save(environment, stop, log, steps))
             _check_disks(environment, kept, steps, log)
         if steps.keeps_master:

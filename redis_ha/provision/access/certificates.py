@@ -154,7 +154,7 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     before = query.read_snapshot(environment) if restarting and problems else None
     stages = [tuple(task for task in tasks if task not in restarting)]
     for stage in filter(None, [*stages, *((task,) for task in restarting)]):
-        run.configure(Stage(stage))
+        _configure(run, stage, saving=() if problems or run.is_check else restarting)
         if run.is_check:
             continue
         for task in stage:
@@ -162,6 +162,15 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
             reload(environment, node)
             if task in restarting and node.servers and (not before or _are_ready(node, before)):
                 wait_for_sentinels(environment, node)
+
+
+def _configure(run: ScriptRun, tasks: tuple[Task, ...], saving: Sequence[Task]) -> None:
+    """Run tasks, of which `saving` restart Sentinels that this machine can ask to save first."""
+    environment, install = run.environment, partial(run.configure, Stage(tasks))
+    stops = (
+        Stop(environment.node(task.node), task.processes, saves=task in saving) for task in tasks
+    )
+    gate.at_once(environment, Intent.IN_PLACE, run.log, stops, install)
 
 
 def _task(node: Node, store: Store, *, only_ca: bool) -> Task:

@@ -132,7 +132,13 @@ def test_lost_connection_does_not_skip_the_save(fake, monkeypatch):
     lose(fake, "redis3")
     monkeypatch.setattr(lease, "was_lost", bool)
     with pytest.raises(Unreachable, match=r"redis3 .* was left running"):
-        gate.at_once(fake.environment, Intent.RESTART_ALL, fake.log)
+        gate.at_once(
+            fake.environment,
+            Intent.RESTART_ALL,
+            fake.log,
+            map(Stop, fake.environment.server_nodes),
+            pytest.fail,
+        )
 
 
 def test_lost_machine_and_stopped_server_cost_no_wait(fake):
