@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Decide between Redis and Valkey on a machine. To be sourced; needs lib.sh, layout.sh and packages.sh.
 
-PROGRAM_FOLDER=${PROGRAM_FOLDER:-/usr/bin}
+PROGRAM_FOLDER=/usr/bin
 
 # has_product redis|valkey - whether its package is installed
 has_product() {

@@ -2,7 +2,7 @@
 # Give Valkey the program and unit names of Redis, so that all other files work unchanged. Its own
 # units stay disabled. To be sourced; needs role.sh.
 
-PACKAGE_UNITS=${PACKAGE_UNITS:-/lib/systemd/system}
+PACKAGE_UNITS=/lib/systemd/system
 
 # link_valkey - the server comes last, so that an interrupted run starts again
 link_valkey() {

@@ -51,7 +51,7 @@ install_rules() {
 	[ "$status" -eq 0 ]
 	[ "$(cat "$loaded")" = first ]
 	[ ! -e "$rules" ]
-	grep -qF -- "--on-active=7 --timer-property=AccuracySec=1s sh -c nft -f $rules || nft delete table inet redis_ha_firewall" "$calls"
+	grep -qF -- "--on-active=7 --timer-property=AccuracySec=1s --property=Type=oneshot sh -c nft -f $rules || nft delete table inet redis_ha_firewall" "$calls"
 	# The timer runs before the rules are loaded
 	[ "$(grep -nE '^systemd-run|^nft -f' "$calls" | cut -d: -f2 | cut -d' ' -f1 | xargs)" = 'systemd-run nft' ]
 }
@@ -173,7 +173,7 @@ use_firewalld() {
 
 @test "firewall.sh refuses wrong arguments before any change" {
 	run bash "$script"
-	[ "$output" = 'firewall.sh: the first argument must be check, try, keep or remove' ]
+	[ "$output" = 'firewall.sh: the first argument must be check, try, keep, revert or remove' ]
 	firewall try
 	[ "$output" = 'firewall.sh: --connection is needed' ]
 	run bash "$script" try --connection one

@@ -10,7 +10,7 @@ setup() {
 	create_node
 	project
 	mkdir -p "$machine"/{usr/bin,etc/systemd/system}
-	sed -i "s#=/usr/bin#=$machine/usr/bin#" "$project/redis/enterprise.sh"
+	sed -i "s#=/usr/bin#=$machine/usr/bin#" "$project/common/product.sh"
 	for name in id chown; do stub "$name" 'exit 0'; done
 	systemd
 }
