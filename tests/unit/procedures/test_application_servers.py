@@ -13,6 +13,7 @@ from redis_ha.cli.task import require_servers
 from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import audit
+from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import checks, lifecycle, renewal, rotation
 from redis_ha.operations.status import heal
@@ -193,7 +194,8 @@ def test_variable_does_not_replace_the_password_of_its_proxy(fake, monkeypatch):
         up(fake)
 
 
-def test_rotation_keeps_the_password_of_its_proxy(fake):
+def test_rotation_keeps_the_password_of_its_proxy(fake, monkeypatch):
+    monkeypatch.setattr(Environment, "with_inventory", lambda old, to: fake.open(to, old.folder))
     old = fake.environment.secrets["user_monitor"]
     assert rotate(fake).waiting.keys() == {"app", "default", "monitor"}
     with pytest.raises(NotApplicable, match=f"old password of `monitor` {LOCKOUT}"):
@@ -242,7 +244,7 @@ def test_down_stops_the_servers_and_names_it(fake):
 def test_removed_server_gets_the_command_that_stops_its_proxy(fake):
     fake.topology = replace(fake.topology, nodes=fake.topology.nodes[:3])
     fake.machine("app1").is_reachable = True
-    (advice,) = up(fake).remaining
+    (advice,) = up(fake, confirm=bool).remaining
     assert advice.endswith("`sudo systemctl disable --now redis-proxy.service`")
     assert up(fake).remaining == []
 
