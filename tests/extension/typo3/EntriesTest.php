@@ -55,6 +55,18 @@ final class EntriesTest extends RedisTestCase
         self::assertFalse($slow->get('page'));
     }
 
+    /** @dataProvider flushes */
+    public function testARequestsOwnFlushDoesNotHideThatOfAnother(callable $flush): void
+    {
+        $slow = $this->request(ageS: 30.0);
+        $this->request()->flushByTags(['tag']);
+
+        $flush($slow);
+        $slow->set('page', 'old', ['tag'], 60);
+
+        self::assertFalse($slow->get('page'));
+    }
+
     public function testAFlushOfAnotherTagRefusesNothing(): void
     {
         $slow = $this->request(ageS: 30.0);
@@ -63,6 +75,49 @@ final class EntriesTest extends RedisTestCase
         $slow->set('page', 'text', ['tag'], 60);
 
         self::assertSame('text', $slow->get('page'));
+    }
+
+    public function testAnImportLeavesFewMarksAndStillRefusesAnOlderEntry(): void
+    {
+        $slow = $this->request(ageS: 30.0);
+
+        $this->request()->flushByTags(array_map(static fn (int $uid): string => "news_{$uid}", range(1, 5000)));
+        $slow->set('slow', 'old', ['news_1'], 60);
+
+        self::assertSame([1002, 1000], [$this->redis->run('DBSIZE'), $this->redis->run('ZCARD', 'flushIndex:tags')]);
+        $this->request()->set('later', 'new', ['news_1'], 60);
+        self::assertSame([false, 'new'], array_map($slow->get(...), ['slow', 'later']));
+    }
+
+    /** @return iterable<array{callable(Entries): void}> */
+    public static function writes(): iterable
+    {
+        yield from self::flushes();
+        yield 'store' => [static fn (Entries $cache) => $cache->set('page', 'text', [], 60)];
+        yield 'cleanup' => [static fn (Entries $cache) => $cache->collectGarbage()];
+    }
+
+    /** @dataProvider writes */
+    public function testTheMarksOfAnEarlierReleaseLeaveAFullRedis(callable $write): void
+    {
+        $this->redis->run('EVAL', "for uid = 1, 5000 do redis.call('SET', 'flushed:news_' .. uid, ARGV[1]) end", 0, time() . '000.0001');
+        $this->exhaustMemory('volatile-ttl');
+
+        foreach (range(1, 20) as $_) {
+            $write($this->request());
+        }
+
+        self::assertLessThan(20, $this->redis->run('DBSIZE'));
+    }
+
+    public function testTheCleanupRemovesTheIndexOfAFormerRelease(): void
+    {
+        $this->redis->run('ZADD', 'r1_flushIndex:tags', 1000 * (time() - 7200), 'r1_flushed:tag');
+        $this->redis->run('ZADD', 'r2_flushIndex:tags', 1000 * time(), 'r2_flushed:tag');
+
+        $this->request(prefix: 'r3_')->collectGarbage('');
+
+        self::assertSame(['r2_flushIndex:tags'], $this->redis->run('KEYS', '*'));
     }
 
     public function testEntriesWithManyTagsAreStoredAndFlushed(): void
@@ -76,7 +131,7 @@ final class EntriesTest extends RedisTestCase
 
         $cache->flushByTags(['tt_content_9000']);
 
-        self::assertSame(['flushed:tt_content_9000'], $this->redis->run('KEYS', '*'));
+        self::assertEqualsCanonicalizing(['flushed:tt_content_9000', 'flushIndex:tags'], $this->redis->run('KEYS', '*'));
         self::assertSame([], $this->log);
     }
 

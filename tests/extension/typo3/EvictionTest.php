@@ -78,8 +78,9 @@ final class EvictionTest extends RedisTestCase
             $this->request()->set($page, 'old', $page === 'forbidden' ? [] : [$page], 600);
         }
         // The flush stops at the forbidden key. As after a kill, no other request learns of that.
-        $this->redis->run('ACL', 'SETUSER', 'site', 'resetkeys', '~*:page*', '~flushed:');
+        $this->redis->run('ACL', 'SETUSER', 'site', 'resetkeys', '~*:page*', '~flush*');
         $this->request()->flush();
+        self::assertSame(1, $this->redis->run('ZCARD', 'flushIndex:holds'));
         $this->redis->run('ACL', 'SETUSER', 'site', 'allkeys');
         $this->generations = new Generations(new MemoryRegistry());
 

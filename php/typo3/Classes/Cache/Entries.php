@@ -24,8 +24,6 @@ final class Entries
     private const LOG_PAUSE_S = 10;
     /** A flush without an answer makes the whole cache invalid, so it has more time. */
     private const FLUSH_S = 0.5;
-    /** How long no entry is stored after a step of `flush()`, unless it ends earlier. */
-    private const HOLD_MS = 5000;
     /** How many tags Redis stores in a second at least. */
     private const TAGS_PER_S = 10_000;
     private const MB = 1_048_576;
@@ -34,8 +32,8 @@ final class Entries
     /** Redis and its replicas would be busy with a larger value for too long. */
     private const MAX_BYTES = 32 * self::MB;
     private const KINDS = '(identData|identTags|tagIdents|flushed):(.*)/s';
-    /** How long the cleanup keeps the mark of a flush: of a tag, and of the whole cache. */
-    private const TAG_MARK_MS = 60_000;
+    /** How long the cleanup keeps a mark that it cannot merge: of a tag, and of a whole cache. */
+    private const TAG_MARK_MS = 3_600_000;
     private const CACHE_MARK_MS = 86_400_000;
 
     private readonly Memory $copies;
@@ -105,11 +103,11 @@ final class Entries
         $this->invalidate(function () use ($tags): void {
             foreach (array_chunk($tags, self::CHUNK) as $some) {
                 do {
-                    $hasMore = $this->change(fn (string $prefix): array => [
-                        ...['EVAL', Scripts::FLUSH_TAGS, count($some)],
-                        ...array_map(static fn (string $tag): string => "{$prefix}tagIdents:{$tag}", $some),
-                        ...[$prefix, self::CHUNK, $this->request->id],
-                    ]);
+                    $hasMore = $this->change(fn (string $prefix): array => $this->flushCommand(
+                        Scripts::FLUSH_TAGS,
+                        array_map(static fn (string $tag): string => "{$prefix}tagIdents:{$tag}", $some),
+                        [$prefix, self::CHUNK],
+                    ));
                 } while ($hasMore === 1);
             }
         });
@@ -123,19 +121,7 @@ final class Entries
 
             return;
         }
-        $this->invalidate(function (): void {
-            // An entry that is stored meanwhile could lose the lists of its tags.
-            $hold = $this->markFlush(self::HOLD_MS);
-            $this->client->run([$hold], $this->database, blockS: self::FLUSH_S);
-            $master = $this->client->replication()->id;
-            foreach ($this->keysInFlushOrder() as $keys) {
-                $this->client->run([$hold, ['UNLINK', ...$keys]], $this->database, blockS: self::FLUSH_S);
-            }
-            $this->change(fn (): array => $this->markFlush(0));
-            if ($this->client->replication()->id !== $master) {
-                throw new Unavailable('the master changed during a flush');
-            }
-        });
+        $this->invalidate($this->flushInSteps(...));
     }
 
     /**
@@ -269,7 +255,11 @@ final class Entries
         if ($ended !== []) {
             $this->client->run([['UNLINK', ...$ended]], $this->database);
         }
-        $this->removeOrphans($present);
+        $marks = array_filter($present, static fn (string $key): bool => str_starts_with($key, "{$prefix}flushed:"));
+        if ($marks !== []) {
+            $this->client->run([$this->flushCommand(Marks::MERGE, $marks)], $this->database);
+        }
+        $this->removeOrphans(array_diff($present, $marks));
     }
 
     /**
@@ -281,6 +271,9 @@ final class Entries
     {
         $commands = [];
         foreach ($keys as $key) {
+            if (preg_match('/flushIndex:(tags|holds)$/D', $key)) {
+                $commands[] = ['EVAL', Marks::CLEAN_INDEX, 1, $key, self::TAG_MARK_MS];
+            }
             if (!preg_match('/^(.*?)' . self::KINDS, $key, $parts)) {
                 continue;
             }
@@ -288,7 +281,7 @@ final class Entries
             if ($kind === 'identTags') {
                 $commands[] = ['EVAL', Scripts::CLEAN_ENTRY, 2, $key, "{$prefix}identData:{$name}"];
             } elseif ($kind === 'flushed') {
-                $commands[] = ['EVAL', Scripts::CLEAN_MARK, 1, $key, $name === '' ? self::CACHE_MARK_MS : self::TAG_MARK_MS];
+                $commands[] = ['EVAL', Marks::CLEAN_MARK, 1, $key, $name === '' ? self::CACHE_MARK_MS : self::TAG_MARK_MS];
             } elseif ($kind === 'tagIdents') {
                 $this->cleanTag($key, $prefix);
             }
@@ -366,16 +359,20 @@ final class Entries
         return $reply;
     }
 
-    /** Return the key with the time of the last `flush()`. */
+    /** Return the key of the whole cache's mark. */
     private function mark(): string
     {
         return "{$this->keyPrefix}flushed:";
     }
 
-    /** @return list<int|string> */
-    private function markFlush(int $holdMs): array
+    /**
+     * @param array<string> $keys
+     * @param list<int|string> $arguments those after the ones that all flush scripts take
+     * @return list<int|string>
+     */
+    private function flushCommand(string $script, array $keys, array $arguments = []): array
     {
-        return $this->flushesLikeCore ? ['PING'] : ['EVAL', Scripts::MARK_FLUSH, 1, $this->mark(), $holdMs, $this->request->id];
+        return ['EVAL', $script, count($keys), ...array_values($keys), $this->mark(), $this->request->id, $this->request->ageMs(), ...$arguments];
     }
 
     /** @return Generator<int, non-empty-list<string>> the keys of all generations of this cache, some at a time */
@@ -389,24 +386,42 @@ final class Entries
         }
     }
 
-    /**
-     * The lists of tags come last, so that they still name the remaining entries if the flush is killed.
-     *
-     * @return Generator<int, non-empty-list<string>>
-     */
-    private function keysInFlushOrder(): Generator
+    /** The lists of tags come last, so that they still name the remaining entries if the flush is killed. */
+    private function flushInSteps(): void
     {
-        $hasTags = false;
+        $name = bin2hex(random_bytes(8));
+        $this->client->run([$this->flushCommand(Marks::BEGIN_FLUSH, [], [$name])], $this->database, blockS: self::FLUSH_S);
+        $master = $this->client->replication()->id;
+        $isList = static fn (string $key): bool => str_contains($key, 'tagIdents:');
+        $hasLists = false;
         foreach ($this->ownKeys() as $keys) {
-            $others = array_values(array_filter($keys, static fn (string $key): bool => !str_contains($key, 'tagIdents:')));
-            $hasTags = $hasTags || $others !== $keys;
+            $others = array_diff_key($keys, array_filter($keys, $isList));
+            $hasLists = $hasLists || $others !== $keys;
             if ($others !== []) {
-                yield $others;
+                $this->flushStep(Marks::FLUSH_ENTRIES, $others, $name, $master);
             }
         }
-        if ($hasTags) {
-            yield from $this->ownKeys();
+        foreach ($hasLists ? $this->ownKeys() : [] as $keys) {
+            $lists = array_filter($keys, $isList);
+            if ($lists !== [] && $this->flushStep(Marks::FLUSH_LISTS, $lists, $name, $master) === false) {
+                $this->removeOrphans($lists);
+            }
         }
+        $this->change(fn (): array => $this->flushCommand(Marks::END_FLUSH, $this->flushesLikeCore ? [$this->mark()] : [], [$name]));
+        if ($this->client->replication()->id !== $master) {
+            throw new Unavailable('the master changed during a flush');
+        }
+    }
+
+    /**
+     * @param array<string> $keys
+     * @param string $master the replication ID with which the flush began
+     */
+    private function flushStep(string $script, array $keys, string $name, string $master): mixed
+    {
+        $commands = fn (Replication $present): array => [$this->flushCommand($script, $keys, [$name, (int) ($present->id === $master)])];
+
+        return $this->client->run($commands, $this->database, blockS: self::FLUSH_S)[0];
     }
 
     /** Return true for a key of this cache, except its mark. The prefix of another cache may begin with this one. */

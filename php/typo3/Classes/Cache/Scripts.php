@@ -8,10 +8,7 @@ namespace RedisHa\Typo3Sentinel\Cache;
  * What Redis does in one step, in Lua.
  *
  * Keys are those of TYPO3's own Redis backend: `identData:` the entry, `identTags:` its tags, `tagIdents:` the
- * entries of a tag. ARGV[1] is what they all begin with.
- *
- * A flush leaves a mark, `flushed:` with the tag, or without one for the whole cache. It is a number: the time in ms
- * with three decimals, followed by the ID of the request. Marks do not expire, so Redis cannot evict them.
+ * entries of a tag. The prefix is what they all begin with. `Marks` describes the keys that flushes leave.
  *
  * An entry and its `identTags:` expire, and Redis may evict either without the other. Flushes rely on `tagIdents:`
  * alone, which does not expire and names every entry that has the tag.
@@ -20,12 +17,6 @@ namespace RedisHa\Typo3Sentinel\Cache;
  */
 final class Scripts
 {
-    private const NOW = <<<'LUA'
-        local time = redis.call('TIME')
-        local now = time[1] * 1000 + time[2] / 1000
-
-        LUA;
-
     /** KEYS: entry, its tags. ARGV: prefix, identifier. */
     private const REMOVAL = <<<'LUA'
         local function remove()
@@ -40,17 +31,17 @@ final class Scripts
 
     /**
      * Remove the entry and return if another request has flushed it since `start`: it may be made of old texts.
-     * KEYS and ARGV are those of `SET`.
+     * A hold applies to its own request too, which may have forked. KEYS and ARGV are those of `SET`.
      */
-    private const FLUSH_CHECK = <<<'LUA'
-        local tags, marks = {}, {KEYS[3]}
+    private const FLUSH_CHECK = "local cacheMark, request = KEYS[3], ARGV[6]\n" . Marks::FUNCTIONS . <<<'LUA'
+        local tags, marks = {}, {cacheMark}
         for number = 7, #ARGV do
           tags[number - 6] = ARGV[number]
           if ARGV[5] ~= '0' then marks[number - 5] = ARGV[1] .. 'flushed:' .. ARGV[number] end
         end
         for first = 1, #marks, 1000 do
           for _, mark in ipairs(redis.call('MGET', unpack(marks, first, math.min(first + 999, #marks)))) do
-            if mark and tonumber(mark) > start and string.sub(mark, -#ARGV[6]) ~= ARGV[6] then
+            if refuses(mark) or (mark and timeOf(mark) > now) then
               remove()
               return 0
             end
@@ -60,14 +51,13 @@ final class Scripts
         LUA;
 
     /**
-     * Define `clean()`, which removes orphans: old marks, and names of evicted entries in the lists of tags.
+     * Define `clean()`, which removes orphans: unlisted marks, and names of evicted entries in the lists of tags.
      *
      * It samples the lists of the entry's tags, and then random keys. Like Redis's own expiry, it goes on while a
      * quarter of what it checks is orphaned. Its limit grows with the number of tags, since each will leave an orphan.
      * An orphan loses its `identTags:` too, which releases up to 0.8.0 take as proof that it is in the lists.
      */
     private const CLEANING = <<<'LUA'
-        local cachePrefix = string.sub(KEYS[3], 1, -#'flushed:' - 1)
         local function sampleList(key, prefix)
           local identifiers, entries, orphans, lists = redis.pcall('SRANDMEMBER', key, 10), {}, {}, {}
           for number, identifier in ipairs(identifiers) do entries[number] = prefix .. 'identData:' .. identifier end
@@ -86,8 +76,7 @@ final class Scripts
           if not key or string.sub(key, 1, #cachePrefix) ~= cachePrefix then return 1, 0 end
           local generation = string.match(key, '^([%x.]*)tagIdents:', #cachePrefix + 1)
           if generation then return sampleList(key, cachePrefix .. generation) end
-          local isMark = key ~= KEYS[3] and string.find(key, ARGV[1] .. 'flushed:', 1, true) == 1
-          return 1, isMark and now - redis.call('GET', key) > 60000 and redis.call('UNLINK', key) or 0
+          return 1, 0
         end
         local function sweep(nextKey)
           local left, credit, key = math.min(100 + 4 * #tags, 2000), 3, nil
@@ -106,6 +95,7 @@ final class Scripts
           end
           if #tags > 0 then sweep(nextList) end
           sweep(function() return redis.call('RANDOMKEY') end)
+          mergeUnlisted()
         end
 
         LUA;
@@ -135,7 +125,7 @@ final class Scripts
      * Store an entry with its tags. KEYS: entry, its tags, the mark of the cache. ARGV: prefix, identifier, lifetime,
      * data, age of the request in ms, its ID, tags. If the entry is not stored, the former one is removed.
      */
-    public const SET = self::NOW . self::REMOVAL . "local start = now - ARGV[5]\n" . self::FLUSH_CHECK . self::CLEANING . <<<'LUA'
+    public const SET = Marks::NOW . self::REMOVAL . "local start = now - ARGV[5]\n" . self::FLUSH_CHECK . self::CLEANING . <<<'LUA'
         local reply = redis.pcall('SETEX', KEYS[1], ARGV[3], ARGV[4])
         if reply.err then
           remove()
@@ -149,17 +139,11 @@ final class Scripts
      * Complete an entry whose data the same transaction has stored. In place of the data, ARGV has the time in ms at
      * which the age of the request was measured, because the transfer has taken a while since.
      */
-    public const COMPLETE = self::NOW . self::REMOVAL . "local start = ARGV[4] - ARGV[5]\n"
+    public const COMPLETE = Marks::NOW . self::REMOVAL . "local start = ARGV[4] - ARGV[5]\n"
         . self::FLUSH_CHECK . self::CLEANING . self::TAGGING;
 
     /** Remove an entry. KEYS: entry, its tags. ARGV: prefix, identifier. */
     public const REMOVE = self::REMOVAL . 'return remove()';
-
-    /** Mark a flush of the whole cache. KEYS: the mark. ARGV: for how many ms it goes on, ID of the request. */
-    public const MARK_FLUSH = self::NOW . <<<'LUA'
-        redis.call('UNLINK', KEYS[1])
-        return redis.call('SET', KEYS[1], string.format('%.3f', now + ARGV[1]) .. ARGV[2])
-        LUA;
 
     /**
      * Remove entries of tags, and mark the tags.
@@ -167,17 +151,17 @@ final class Scripts
      * The entries also leave their other tags. If those are few, it is faster to remove every entry from all of them.
      * An entry with many tags counts as several.
      *
-     * KEYS: the tags. ARGV: prefix, how many entries at most, ID of the request. Returns 1 if there are more.
+     * KEYS: the tags. ARGV: the mark of the cache, ID of the request, its age in ms, prefix, how many entries at most.
+     * Returns 1 if there are more.
      */
-    public const FLUSH_TAGS = self::NOW . <<<'LUA'
-        local mark, flushed = string.format('%.3f', now) .. ARGV[3], {}
+    public const FLUSH_TAGS = Marks::OF_TAGS . <<<'LUA'
+        local prefix, marks, flushed = ARGV[4], {}, {}
         for number, key in ipairs(KEYS) do
-          local tag = string.sub(key, #ARGV[1] + #'tagIdents:' + 1)
-          if number == 1 then redis.call('UNLINK', ARGV[1] .. 'flushed:' .. tag) end
-          redis.call('SET', ARGV[1] .. 'flushed:' .. tag, mark)
-          flushed[tag] = true
+          local tag = string.sub(key, #prefix + #'tagIdents:' + 1)
+          marks[number], flushed[tag] = prefix .. 'flushed:' .. tag, true
         end
-        local dataPrefix, tagsPrefix = ARGV[1] .. 'identData:', ARGV[1] .. 'identTags:'
+        markTags(marks)
+        local dataPrefix, tagsPrefix = prefix .. 'identData:', prefix .. 'identTags:'
         local function remove(identifiers)
           local entries, lists, others = {}, {}, {}
           for number, identifier in ipairs(identifiers) do
@@ -195,12 +179,12 @@ final class Scripts
             end
           end
           for tag, members in pairs(others) do
-            if not flushed[tag] then redis.call('SREM', ARGV[1] .. 'tagIdents:' .. tag, unpack(members)) end
+            if not flushed[tag] then redis.call('SREM', prefix .. 'tagIdents:' .. tag, unpack(members)) end
           end
           redis.call('UNLINK', unpack(entries))
           redis.call('UNLINK', unpack(lists))
         end
-        local left = tonumber(ARGV[2])
+        local left = tonumber(ARGV[5])
         for _, key in ipairs(KEYS) do
           if left < 1 then break end
           local identifiers = {}
@@ -229,14 +213,6 @@ final class Scripts
           end
         end
         return found[1]
-        LUA;
-
-    /** Remove the mark of an old flush, and no other value. KEYS: the mark. ARGV: its minimum age in ms. */
-    public const CLEAN_MARK = <<<'LUA'
-        local mark = redis.pcall('GET', KEYS[1])
-        local isMark = type(mark) == 'string' and string.find(mark, '^' .. string.rep('%d', 13) .. '%.%d%d%d%d+$')
-        if isMark and redis.call('TIME')[1] * 1000 - mark > tonumber(ARGV[1]) then return redis.call('UNLINK', KEYS[1]) end
-        return 0
         LUA;
 
     /** Remove the tags of an entry that has expired. KEYS: the tags, the entry. */

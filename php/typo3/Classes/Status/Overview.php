@@ -82,7 +82,7 @@ final class Overview
         $hasTimeLimits = preg_grep('/^keys=\d+,expires=[1-9]/', $info) !== [];
         $canEvict = str_starts_with($policy, 'allkeys-') || (str_starts_with($policy, 'volatile-') && $hasTimeLimits);
         $isFull = $used >= self::FULL * $most && !$canEvict;
-        $remark = $isFull ? 'full, and Redis can evict nothing: raise maxmemory' : '';
+        $remark = $isFull ? 'full, and Redis can evict nothing: run cache:flush and redis:sessions, or raise maxmemory' : '';
 
         return new Line('Memory', "{$text} of " . round($most / 1_048_576) . ' MB', $remark, !$isFull);
     }
