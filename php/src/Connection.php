@@ -23,6 +23,7 @@ final class Connection
     private const TEMPORARY_ERRORS = ['READONLY', 'MASTERDOWN', 'NOREPLICAS', 'UNBLOCKED', 'LOADING', 'BUSY', 'MISCONF'];
     private const RETRY_AFTER_ERROR_S = 0.15;
     private const RETRY_AFTER_DISCONNECT_S = 0.03;
+    private const LONGEST_PAUSE_S = 0.3;
     /** The proxy holds connections during a failover. If it rejects so many in a row, it has stopped waiting. */
     private const REJECTIONS = 3;
     /** A TLS handshake needs processor time on both sides, which a busy machine may not give it at once. */
@@ -70,7 +71,7 @@ final class Connection
         $start = microtime(true);
         $mayWait = static fn (): bool => $deadline->allowsWaiting($start, isWrite: $replicas > 0);
         $rejections = 0;
-        while (true) {
+        for ($retries = 0; ; $retries++) {
             try {
                 $replies = $replicas > 0
                     ? $this->confirm($commands, $replicas, $start, $mayWait)
@@ -83,7 +84,7 @@ final class Connection
                 if ($failure->retryAfter === null || $rejections === self::REJECTIONS || !$mayWait()) {
                     throw $failure;
                 }
-                System::sleep($failure->retryAfter);
+                System::sleep(min($failure->retryAfter * 2 ** $retries, self::LONGEST_PAUSE_S) * random_int(50, 100) / 100);
             }
         }
     }
@@ -282,6 +283,9 @@ final class Connection
     private function unavailable(string $message, bool $isRejected): Unavailable
     {
         $server = "{$this->settings->address}:{$this->settings->port}";
+        if (str_starts_with($message, 'ERR max number of clients')) {
+            return new Unavailable("{$server} has reached `maxclients`", self::RETRY_AFTER_ERROR_S);
+        }
         $code = strtok($message, ' ') ?: '';
         if (preg_match('/^[A-Z]{3,}$/', $code)) {
             $isTemporary = in_array($code, self::TEMPORARY_ERRORS, true);

@@ -11,6 +11,7 @@ from tests.extension.redis_set import RedisSet, running_set
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--typo3", default="13.4", help="the version of the site with the extension")
+    parser.addoption("--extension", default="", help="the commit that test_pressure.py tests")
 
 
 @pytest.fixture(scope="session")

@@ -83,7 +83,8 @@ final class Store
     public function __construct(private readonly Settings $settings, private readonly Connection $connection)
     {
         $this->locks = new LockRegistry((int) ceil($settings->lockLifetime));
-        $pool = new Memory("redis-ha:sessions:{$settings->sentinels}:{$settings->address}:{$settings->port}:");
+        $site = Settings::path(); // Its wrong settings must not look like an outage to other sites.
+        $pool = new Memory("redis-ha:sessions:{$site}:{$settings->sentinels}:{$settings->address}:{$settings->port}:");
         $this->deadline = new Deadline($settings->readTimeout, $pool);
     }
 

@@ -126,6 +126,33 @@ final class TlsTest extends TestCase
         }
     }
 
+    public function testARequestThatWaitsKeepsItsHandshakeUntilTheDeadline(): void
+    {
+        $silent = stream_socket_server('tcp://127.0.0.1:0');
+        try {
+            $this->client(true, (int) explode(':', stream_socket_get_name($silent, false))[1], connectS: 0.2)->run([['PING']], waitS: 1.5);
+            self::fail('silence is taken for a handshake');
+        } catch (Unavailable) {
+            self::assertNotFalse(stream_socket_accept($silent, 0));
+            self::assertFalse(@stream_socket_accept($silent, 0), 'a second connection');
+        }
+    }
+
+    public function testAWrongAuthorityStopsOnlyItsOwnSiteAndStaysInTheMessage(): void
+    {
+        foreach (range(1, 2) as $_) {
+            try {
+                $this->client(true)->run([['PING']]);
+                self::fail('the certificate is accepted');
+            } catch (Unavailable $failure) {
+                self::assertStringContainsString('certificate verify failed', $failure->getMessage());
+            }
+        }
+
+        $other = $this->client(['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example']);
+        self::assertSame([true], $other->run([['PING']]));
+    }
+
     /** @param array<string, mixed>|bool $tls */
     private function client(array|bool $tls, ?int $port = null, float $connectS = 30.0): Client
     {

@@ -85,6 +85,35 @@ final class WaitingTest extends TestCase
         self::assertNull($client->address(), 'the connection is closed at the deadline');
     }
 
+    public function testRetriesBackOffAndNameAServerWithTooManyClients(): void
+    {
+        $connected = $this->client(readTimeoutS: 30.0);
+        $connected->run([['CONFIG', 'SET', 'maxclients', 1]]);
+
+        try {
+            $this->client(readTimeoutS: 30.0)->run([['PING']], waitS: 2.0);
+            self::fail('the server has room');
+        } catch (Unavailable $failure) {
+            self::assertStringContainsString('maxclients', $failure->getMessage());
+        }
+
+        self::assertLessThan(15, (int) explode('rejected_connections:', $connected->run([['INFO', 'stats']])[0])[1]);
+    }
+
+    public function testARefusedSubscriptionClosesNoOtherConnection(): void
+    {
+        $client = $this->client(readTimeoutS: 30.0);
+        [$id] = $client->run([['CLIENT', 'ID'], ['CONFIG', 'SET', 'port', Server::freePort()]]);
+
+        try {
+            $client->run(static fn () => $client->subscribe('channel'));
+            self::fail('the old port is open');
+        } catch (Unavailable) {
+            self::assertFalse($client->breaker->isOpen($client->settings->server));
+            self::assertSame([$id], $client->run([['CLIENT', 'ID']]));
+        }
+    }
+
     public function testASlowReplyOpensTheBreakerOnlyIfAProbeFailsToo(): void
     {
         $client = $this->client();

@@ -219,6 +219,9 @@ final class Lease
         try {
             $this->subscription = $this->client->subscribe(self::CHANNEL . $this->holder, self::CHANNEL . $this->commonName);
         } catch (Unavailable | CommandFailed $failure) {
+            if ($failure instanceof Unavailable && $failure->isFull) {
+                return; // The lock then lasts for its lifetime.
+            }
             if ($failure instanceof Unavailable && $failure->isPassing) {
                 throw $failure;
             }

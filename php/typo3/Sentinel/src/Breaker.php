@@ -30,8 +30,18 @@ final class Breaker
         return $this->memory->get("down {$address}") !== null;
     }
 
-    public function failed(Address $address): void
+    /** Return why the server is skipped. */
+    public function cause(Address $address): string
     {
+        $cause = $this->memory->get("cause {$address}");
+
+        return is_string($cause) ? "{$cause} (a moment ago)" : "{$address} did not answer a moment ago";
+    }
+
+    /** @param string|null $cause the error, unless the server was silent */
+    public function failed(Address $address, ?string $cause = null): void
+    {
+        $this->memory->set("cause {$address}", $cause, self::MEMORY_S);
         $this->memory->set("down {$address}", microtime(true) + $this->pauseS, self::MEMORY_S);
         $this->memory->delete("test {$address}");
     }

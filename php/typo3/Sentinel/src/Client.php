@@ -27,7 +27,10 @@ final class Client
         LUA;
 
     private const FIRST_PAUSE_S = 0.01;
-    private const LONGEST_PAUSE_S = 0.1;
+    /** The longest pause before a try on the same connection, and between two questions to the Sentinels. */
+    private const POLL_S = 0.1;
+    /** The longest pause before a new connection to the same server. */
+    private const LONGEST_PAUSE_S = 0.5;
 
     private const KEYS_AT_A_TIME = 1000;
 
@@ -45,10 +48,12 @@ final class Client
     private ?Address $address = null;
     private Replication $replication;
     private float $checkedAt = 0.0;
+    /** @var (Closure(): bool)|null lets `subscribe()` wait as long as the call of `run()` within which it runs */
+    private ?Closure $subscriberWaits = null;
 
     public function __construct(public readonly Settings $settings)
     {
-        $memory = new Memory("redis-ha {$settings->id()} ");
+        $memory = new Memory("redis-ha {$settings->clientId()} ");
         $this->deadline = new Deadline($settings->failoverWaitS, $memory);
         $this->breaker = new Breaker($memory, $settings->pauseS);
         $this->sentinels = new Sentinels($settings, $memory, $this->breaker);
@@ -87,23 +92,26 @@ final class Client
         for ($try = 1; ; $try++) {
             $connection = $this->connection;
             $wasOpen = $connection !== null;
-            $isSent = false;
+            $isConnected = $isSent = false;
             // Each try gives a slow server more time.
             $tryEnd = $now + $try * $this->settings->readTimeoutS;
             $isWorthWaiting = fn (): bool => $mayWait() && !$this->hasNewMaster(byMajority: true);
             $keepsWaiting = static fn (): bool => microtime(true) < $tryEnd && $isWorthWaiting();
+            // With TLS, starting over would cost a busy server another handshake.
+            $keepsConnection = $this->settings->tls === false ? $keepsWaiting : $isWorthWaiting;
             try {
                 if ($connection === null || $now - $this->checkedAt >= $this->settings->addressLifetimeS) {
                     $maxAgeS = $try === 1 ? $this->settings->addressLifetimeS : self::NEW_S;
-                    $connection = $this->connect($maxAgeS, $database, $isWaiting, $isReplacement, $keepsWaiting);
+                    $connection = $this->connect($maxAgeS, $database, $isWaiting, $isReplacement, $keepsWaiting, $keepsConnection);
                 }
-                $batch = $commands instanceof Closure ? $commands($this->replication) : $commands;
+                $isConnected = true;
+                $batch = $commands instanceof Closure ? $this->prepare($commands, $keepsConnection) : $commands;
                 $isSent = true;
                 // A write that is abandoned could still run later, after its repetition.
                 $replies = match (true) {
                     $replicas > 0 => $this->confirm($connection, $batch, $database, $blockS, $replicas, $confirmS, $isWorthWaiting),
                     $batch === [] => [],
-                    default => $connection->run($batch, $database, $blockS, $repeat ? $keepsWaiting : $isWorthWaiting),
+                    default => $connection->run($batch, $database, $blockS, $repeat ? $keepsConnection : $isWorthWaiting),
                 };
                 if ($replicas > 0 || $batch !== []) {
                     $deadline->succeeded(isWrite: $replicas > 0);
@@ -118,7 +126,8 @@ final class Client
                 $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
                 $isWaiting = $failure->isPassing && $mayWait();
                 $silent = $failure->isSilent ? $this->address() : null;
-                if ($isWaiting && $failure->hasWrongRole) {
+                $isOfOtherConnection = $isConnected && !$isSent && !$failure->isSilent && !$this->breaker->isOpen($connection->address);
+                if ($isOfOtherConnection || ($isWaiting && $failure->hasWrongRole)) {
                     // Keep the connection: a TLS handshake for each try of each request would overload both machines.
                     $this->checkedAt = 0.0;
                 } else {
@@ -134,7 +143,7 @@ final class Client
                     throw $failure;
                 }
                 if ($isWaiting && !$wasIdle && !$failure->isSilent) {
-                    System::sleep(min(self::FIRST_PAUSE_S * 2 ** $try, self::LONGEST_PAUSE_S) * random_int(50, 100) / 100);
+                    $this->pause($try, $failure->hasWrongRole ? self::POLL_S : self::LONGEST_PAUSE_S, $isWorthWaiting);
                 }
                 $now = microtime(true);
             } catch (CommandFailed $failure) {
@@ -186,8 +195,9 @@ final class Client
      */
     public function subscribe(string $channel, string ...$others): Connection
     {
-        $connection = $this->open($this->address() ?? $this->sentinels->master($this->settings->addressLifetimeS));
-        $connection->run(array_map(static fn (string $name): array => ['SUBSCRIBE', $name], [$channel, ...array_values($others)]));
+        $connection = $this->open($this->address() ?? $this->sentinels->master($this->settings->addressLifetimeS), $this->subscriberWaits);
+        $commands = array_map(static fn (string $name): array => ['SUBSCRIBE', $name], [$channel, ...array_values($others)]);
+        $connection->run($commands, keepsWaiting: $this->subscriberWaits);
         $connection->closeOnExec();
 
         return $connection;
@@ -217,18 +227,20 @@ final class Client
      *
      * @param bool $isWaiting the caller waits for a failover, so the breaker would not save it any time
      * @param bool $isReplacement it replaces a dead persistent connection, which the breaker has already allowed
-     * @param Closure(): bool $keepsWaiting
+     * @param Closure(): bool $keepsOld whether to wait longer for a connection that was idle. A firewall may have dropped it
+     * @param Closure(): bool $keepsNew the same for a new connection
      * @throws Unavailable there is no master
      */
-    private function connect(float $maxAgeS, int $database, bool $isWaiting, bool $isReplacement, Closure $keepsWaiting): Connection
+    private function connect(float $maxAgeS, int $database, bool $isWaiting, bool $isReplacement, Closure $keepsOld, Closure $keepsNew): Connection
     {
         $address = $this->sentinels->master($maxAgeS, byMajority: $isWaiting);
         $this->address = $address;
         if ($this->connection !== null && !$this->connection->address->equals($address)) {
             $this->close();
         }
-        $connection = $this->connection ??= $this->open($address, $isWaiting || $isReplacement, $this->settings->persistent);
-        [$reply] = $connection->run([['INFO', 'replication']], $database, keepsWaiting: $keepsWaiting);
+        $wasIdle = $this->connection !== null && !$isWaiting;
+        $connection = $this->connection ??= $this->open($address, $keepsNew, $isWaiting || $isReplacement, $this->settings->persistent);
+        [$reply] = $connection->run([['INFO', 'replication']], $database, keepsWaiting: $wasIdle || $connection->mayBeStale() ? $keepsOld : $keepsNew);
         $this->breaker->answered($address);
         $master = Replication::parse($reply);
         if (!$master->isMaster && $master->id === '') { // A Sentinel has no such section.
@@ -247,19 +259,52 @@ final class Client
         return $connection;
     }
 
-    private function open(Address $address, bool $ignoresBreaker = false, bool $isPersistent = false): Connection
+    /**
+     * @param Closure(Replication): list<list<int|float|string>> $commands
+     * @param Closure(): bool $keepsWaiting
+     * @return list<list<int|float|string>>
+     */
+    private function prepare(Closure $commands, Closure $keepsWaiting): array
+    {
+        $this->subscriberWaits = $keepsWaiting;
+        try {
+            return $commands($this->replication);
+        } finally {
+            $this->subscriberWaits = null;
+        }
+    }
+
+    /**
+     * Back off, with jitter. The deadline or a new master ends the pause.
+     *
+     * @param Closure(): bool $isWorthWaiting
+     */
+    private function pause(int $try, float $longestS, Closure $isWorthWaiting): void
+    {
+        $leftS = min(self::FIRST_PAUSE_S * 2 ** $try, $longestS);
+        $share = random_int(50, 100) / 100;
+        do {
+            System::sleep(min($leftS, self::POLL_S) * $share);
+            $leftS -= self::POLL_S;
+        } while ($leftS > self::FIRST_PAUSE_S && $isWorthWaiting());
+    }
+
+    /** @param (Closure(): bool)|null $keepsWaiting */
+    private function open(Address $address, ?Closure $keepsWaiting, bool $ignoresBreaker = false, bool $isPersistent = false): Connection
     {
         if (!$ignoresBreaker && !$this->breaker->allows($address)) {
-            throw new Unavailable("{$address} did not answer a moment ago");
+            throw new Unavailable($this->breaker->cause($address));
         }
         $settings = $this->settings;
         $timeouts = [$settings->connectTimeoutS, $settings->readTimeoutS];
         $slot = $isPersistent ? Slot::take($address, $settings->login, $settings->tlsOptions()) : null;
         try {
-            return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts, slot: $slot);
+            return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts, slot: $slot, keepsWaiting: $keepsWaiting);
         } catch (Unavailable $failure) {
-            if ($failure->isPassing) { // Otherwise the breaker would hide the cause.
-                $this->breaker->failed($address);
+            // The breaker also stops workers whose connections still work.
+            $mayServeOthers = $failure->isFull || (!$failure->isSilent && $this->connection !== null);
+            if ($failure->isPassing && !$mayServeOthers) {
+                $this->breaker->failed($address, $failure->isSilent ? null : $failure->getMessage());
             }
             throw $failure;
         }

@@ -15,6 +15,7 @@ final class Connection
     /** Replies of a server that is not ready, or not the master. It has not run the command. */
     private const PASSING = ['READONLY', 'NOREPLICAS', 'LOADING', 'MASTERDOWN', 'UNBLOCKED', 'CLUSTERDOWN', 'TRYAGAIN', 'BUSY'];
     private const WAIT_ON_REPLICA = 'ERR WAIT cannot be used';
+    private const FULL = 'ERR max number of clients';
 
     private const ADVICE = [
         'WRONGPASS' => 'check user and password, and the port: Redis and Sentinel have separate logins',
@@ -51,6 +52,7 @@ final class Connection
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
      * @param Slot|null $slot makes the connection persistent
+     * @param (Closure(): bool)|null $keepsWaiting asked when the TLS handshake is late; true waits a moment longer
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -61,9 +63,10 @@ final class Connection
         private readonly float $readTimeoutS,
         float $handshakeExtraS = Socket::HANDSHAKE_EXTRA_S,
         ?Slot $slot = null,
+        ?Closure $keepsWaiting = null,
     ) {
         $isPlain = ($tls['optional'] ?? false) === true && $this->answersWithoutTls($connectTimeoutS);
-        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS, $slot);
+        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS, $slot, $keepsWaiting);
         $this->isLoggedIn = $this->socket->isReused || $login->password->isEmpty();
         $this->isReusable = $slot !== null;
         $this->database = $slot === null ? 0 : null;
@@ -79,7 +82,7 @@ final class Connection
         try {
             (new self($address, new Login('', new Secret('')), $tls, $timeoutS, $timeoutS, 0.0))->run([['PING']]);
         } catch (Unavailable | CommandFailed $failure) {
-            return $failure instanceof CommandFailed || $failure->isRefusal; // NOAUTH is an answer too.
+            return $failure instanceof CommandFailed || $failure->isRefusal || $failure->isFull; // NOAUTH is an answer too.
         }
 
         return true;
@@ -215,6 +218,7 @@ final class Connection
             // The guard replaces a master that cannot save.
             $code === 'MISCONF' => new Unavailable($message, isMaybeDone: $isMaybeDone, isRefusal: true),
             str_starts_with($reply, self::WAIT_ON_REPLICA) => new Unavailable("{$this->address} is now a replica", isMaybeDone: true),
+            str_starts_with($reply, self::FULL) => new Unavailable("{$answers} {$reply}: see `maxclients`", isFull: true),
             isset(self::ADVICE[$code]) => new Unavailable($message, isPassing: false),
             isset(self::WRONG_SERVER[$reply]) => new Unavailable("{$this->address} " . self::WRONG_SERVER[$reply], isPassing: false),
             default => new CommandFailed("{$answers} {$reply}"),

@@ -157,7 +157,7 @@ final class Sentinels
         [$votes, $causes] = [[], []];
         foreach (array_slice($sentinels, $first, preserve_keys: true) + $sentinels as $position => $sentinel) {
             if (!$this->breaker->allows($sentinel)) {
-                $causes[] = "{$sentinel} did not answer a moment ago";
+                $causes[] = $this->breaker->cause($sentinel);
                 continue;
             }
             try {

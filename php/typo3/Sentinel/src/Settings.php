@@ -93,4 +93,13 @@ final class Settings
     {
         return md5(implode(',', [...$this->sentinels, $this->server, $this->master]));
     }
+
+    /** Return the name under which processes share failures. Their cause may be one site's settings. */
+    public function clientId(): string
+    {
+        // Other sites can read APCu, so this digest is too short to confirm a guessed password.
+        $secrets = substr(md5(serialize([$this->login->command(), $this->sentinelLogin->command(), $this->tls])), 0, 4);
+
+        return "{$this->id()} {$secrets} {$this->connectTimeoutS} {$this->readTimeoutS}";
+    }
 }

@@ -39,10 +39,13 @@ final class Socket
     private float $timeoutS = 0.0;
     /** The server still saves and replicates a large value after its reply, which delays the next commands. */
     private float $busyUntil = 0.0;
+    /** The first warning of a step of the handshake. Only that one has the cause. */
+    private string $warning = '';
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
      * @param Slot|null $slot makes the connection persistent
+     * @param (Closure(): bool)|null $keepsWaiting asked when the handshake is late; true waits a moment longer
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -52,25 +55,20 @@ final class Socket
         float $timeoutS,
         float $handshakeExtraS = self::HANDSHAKE_EXTRA_S,
         private ?Slot $slot = null,
+        ?Closure $keepsWaiting = null,
     ) {
         if (!function_exists('stream_socket_client')) {
             throw new Unavailable('PHP cannot connect: remove stream_socket_client from disable_functions', isPassing: false);
         }
-        // Only the first warning has the cause of a failed TLS handshake.
-        $warnings = [];
-        set_error_handler(static function (int $level, string $message) use (&$warnings): bool {
-            $warnings[] = trim((string) preg_replace('/^\w+\(\):|\s+/', ' ', $message));
-
-            return true;
-        });
+        set_error_handler($this->noteWarning(...));
         try {
             while (($state = $this->connect($tls, $timeoutS)) === self::IN_USE) {
                 fclose($this->stream); // Write nothing: new bytes could complete a half-sent value.
             }
             $this->isReused = $state === self::REUSABLE;
             $needsHandshake = !$this->isReused && $tls !== null && $address->port !== 0;
-            if ($needsHandshake && !$this->handshake($this->stream, $tls, $timeoutS + $handshakeExtraS)) {
-                throw new Unavailable("{$address}: " . ($warnings[0] ?? 'no connection'));
+            if ($needsHandshake && !$this->handshake($tls, $timeoutS + $handshakeExtraS, $keepsWaiting)) {
+                throw $this->handshakeFailure();
             }
         } catch (Unavailable $failure) {
             $this->close();
@@ -195,28 +193,53 @@ final class Socket
     /**
      * Start TLS. In blocking mode, PHP would apply the timeout of the connection.
      *
-     * @param resource $stream
+     * Only the wait for the server counts, not the time that a busy web server needs for its own part.
+     *
      * @param array<string, mixed> $tls
      * @throws Unavailable the server does not answer in time
      */
-    private function handshake($stream, #[SensitiveParameter] array $tls, float $timeoutS): bool
+    private function handshake(#[SensitiveParameter] array $tls, float $leftS, ?Closure $keepsWaiting): bool
     {
-        $end = microtime(true) + $timeoutS;
         $method = is_int($tls['crypto_method'] ?? null) ? $tls['crypto_method'] : STREAM_CRYPTO_METHOD_TLS_CLIENT;
-        stream_set_blocking($stream, false);
-        while (($result = stream_socket_enable_crypto($stream, true, $method)) === 0) {
-            $leftS = $end - microtime(true);
-            if ($leftS <= 0) {
+        stream_set_blocking($this->stream, false);
+        while (($result = $this->continueHandshake($method)) === 0) {
+            if ($leftS <= 0 && ($keepsWaiting === null || !$keepsWaiting())) {
                 throw new Unavailable("{$this->address}: the TLS handshake timed out", isSilent: true);
             }
-            [$readable, $none] = [[$stream], null];
-            $waitUs = (int) (min($leftS, self::POLL_S) * 1e6);
-            if (!function_exists('stream_select') || stream_select($readable, $none, $none, 0, $waitUs) === false) {
+            $waitS = $leftS > 0 ? min($leftS, self::POLL_S) : self::POLL_S;
+            [$readable, $none, $start] = [[$this->stream], null, microtime(true)];
+            if (!function_exists('stream_select') || stream_select($readable, $none, $none, 0, (int) ($waitS * 1e6)) === false) {
                 System::sleep(0.001); // select() takes no descriptor above 1023.
             }
+            $leftS -= min(microtime(true) - $start, $waitS);
         }
 
-        return $result && stream_set_blocking($stream, true);
+        return $result && stream_set_blocking($this->stream, true);
+    }
+
+    /** Return whether the handshake has succeeded, or 0 while it is unfinished. */
+    private function continueHandshake(int $method): bool|int
+    {
+        $this->warning = '';
+        $result = stream_socket_enable_crypto($this->stream, true, $method);
+
+        // PHP reports a timeout if one step takes longer than a connection may, as on a busy web server. It can go on.
+        return str_contains($this->warning, 'Handshake timed out') ? 0 : $result;
+    }
+
+    private function noteWarning(int $level, string $message): bool
+    {
+        $this->warning = $this->warning ?: trim((string) preg_replace('/^\w+\(\):|\s+/', ' ', $message));
+
+        return true;
+    }
+
+    /** A Redis with too many clients cannot say so before the handshake. It just closes the connection. */
+    private function handshakeFailure(): Unavailable
+    {
+        return preg_match('/^$|^SSL: |unexpected eof/', $this->warning)
+            ? new Unavailable("{$this->address} has closed a new connection: it has reached `maxclients`, or is stopping", isFull: true)
+            : new Unavailable("{$this->address}: {$this->warning}");
     }
 
     private function setTimeout(float $seconds): void

@@ -17,6 +17,7 @@ final class Unavailable extends RuntimeException
      * @param bool $isMaybeDone the server may have run the commands
      * @param bool $isSilent the server did not answer in time
      * @param bool $hasWrongRole the server answers, but is a replica, or a master without its replicas
+     * @param bool $isFull the server has turned a new connection away. Those that are open may still work
      */
     public function __construct(
         string $message,
@@ -25,6 +26,7 @@ final class Unavailable extends RuntimeException
         public readonly bool $isSilent = false,
         bool $isRefusal = false,
         public readonly bool $hasWrongRole = false,
+        public readonly bool $isFull = false,
     ) {
         $this->isRefusal = $isRefusal || !$isPassing;
         parent::__construct($message);
