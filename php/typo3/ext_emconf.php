@@ -7,7 +7,7 @@ $EM_CONF[$_EXTKEY] = [
     'state' => 'beta',
     'version' => '0.0.0',
     'constraints' => [
-        'depends' => ['typo3' => '12.4.0-14.3.99', 'php' => '8.1.0-8.5.99'],
+        'depends' => ['typo3' => '12.4.0-14.3.99', 'php' => '8.1.0-8.99.99'],
         'conflicts' => [],
         'suggests' => ['reports' => ''],
     ],
