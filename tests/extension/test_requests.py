@@ -497,11 +497,12 @@ def test_a_long_outage_stalls_a_quiet_site_once(
     time_limit(second_s, 2.0)
 
 
+@pytest.mark.parametrize("release", LATER_RELEASES[LATER_RELEASES.index("d2b8be6b") :])
 def test_new_settings_work_with_the_previous_extension(
-    site: Path, start: Start, tmp_path: Path
+    site: Path, start: Start, tmp_path: Path, release: str
 ) -> None:
     settings = printed_by("HEAD", start(), tmp_path)
-    with pool(earlier_release(site, tmp_path, LATER_RELEASES[-1]), printed=settings) as web:
+    with pool(earlier_release(site, tmp_path, release), printed=settings) as web:
         assert web.member().session()[0] == "visitor"
 
 
