@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
@@ -13,6 +14,7 @@ from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
+    from redis_ha.provision.scripts import OnStep
 
 NO_TLS = (
     "this environment has no certificates: set `tls = true` in the table `access` of the inventory"
@@ -62,6 +64,8 @@ def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None
     Connections to Redis stay open. The Sentinels restart one at a time.
     With --ca all nodes first trust the old and the new CA. Clients that redis-ha
     does not configure need the new one as well: exit status 1 lists them.
+    It sees only those that are connected, so on production servers it always asks
+    before it drops the old CA. Without a terminal it warns instead.
     """
     from redis_ha.inventory.access import ON_NODES, Access
     from redis_ha.monitor import credentials
@@ -77,12 +81,27 @@ def renew(environment: Environment, ca: bool = False, yes: bool = False) -> None
         )
     with environment.changing(), output.Steps() as steps:
         if ca:
-            confirm = output.confirm(yes=yes)
-            renewal.replace_authority(environment, steps.add, progress, confirm)
+            _replace_authority(environment, steps.add, yes=yes)
         else:
             renewal.renew(environment, steps.add, progress)
     note(steps.summary)
     credentials.report_outdated(environment, note)
+
+
+def _replace_authority(environment: Environment, on_step: OnStep, *, yes: bool) -> None:
+    from redis_ha.operations import renewal
+    from redis_ha.providers import ExistingMachines
+    from redis_ha.provision.access.certificates import store_of
+
+    needs_answer = isinstance(environment.provider, ExistingMachines) and not yes
+    asks = needs_answer and sys.stdin.isatty()
+    confirm = output.confirm(yes=yes)
+    renewal.replace_authority(environment, on_step, progress, confirm, always_asks=asks)
+    if needs_answer and not asks:
+        note(
+            "warning: the servers now use the new CA. No direct client was connected; if you have "
+            f"one, it cannot connect until it trusts {store_of(environment).path}"
+        )
 
 
 TASKS = {"show": certificates, "renew": renew}

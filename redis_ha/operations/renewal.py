@@ -14,7 +14,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import application_servers, apply, plan
 from redis_ha.provision.access import certificates, team
-from redis_ha.provision.access.tls import other_clients
+from redis_ha.provision.access.clients import other_clients
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun
 
@@ -37,12 +37,18 @@ def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
 
 @patient()
 def replace_authority(
-    environment: Environment, on_step: OnStep, log: Log, confirm: Confirm
+    environment: Environment,
+    on_step: OnStep,
+    log: Log,
+    confirm: Confirm,
+    *,
+    always_asks: bool = False,
 ) -> None:
     """Replace the CA, and the certificates of all nodes.
 
     Args:
         confirm: asks whether other clients trust the new CA.
+        always_asks: ask even if no such client is connected.
 
     Raises:
         CheckFailed: the operator did not confirm; the old CA is still in use.
@@ -61,6 +67,10 @@ def replace_authority(
     clients = other_clients(environment, query.read_snapshot(environment))
     if credentials.are_outdated(environment):
         clients.append(credentials.SERVICES)
+    if always_asks:
+        clients.append(
+            f"{'and any other' if clients else 'every'} client that does not use the proxy"
+        )
     need = f"{', '.join(clients)} must trust the CAs in {store.path}"
     if clients and not confirm(need):
         raise CheckFailed(f"{need}; then run `{CMD} certificates.renew --ca --yes`")

@@ -22,19 +22,20 @@ from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import client_address, is_client, redis_client, send
+from redis_ha.cluster.reading.client import is_client, redis_client, send
 from redis_ha.cluster.reading.config_file import TLS_DEFAULTS
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, NotStarted, RedisHaError
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import LOOPBACK, Node, identity
+from redis_ha.nodes import Node, identity
 from redis_ha.nodes.accounts import Account
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase, save_phase
 from redis_ha.provision import current_master
 from redis_ha.provision import files as provision_files
 from redis_ha.provision.access import certificates
+from redis_ha.provision.access.clients import other_clients
 from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun
@@ -190,21 +191,6 @@ def confirm_clients(environment: Environment, snapshot: Snapshot, confirm: Confi
     )
     if not confirm(impact):
         raise ConfirmationNeeded(f"{impact}; add `--confirm {environment.topology.name}`")
-
-
-def other_clients(environment: Environment, snapshot: Snapshot) -> list[str]:
-    """Return the addresses of clients that this tool does not configure."""
-    own = {node.address for node in environment.nodes.values()}
-    if not all(node.is_machine for node in environment.nodes.values()):
-        own.add(LOOPBACK)
-
-    def read(node: Node) -> set[str]:
-        with redis_client(environment, node) as client:
-            return {client_address(entry) for entry in client.client_list() if is_client(entry)}
-
-    names = [state.name for state in snapshot.nodes if not state.has_error]
-    found = for_each([environment.nodes[name] for name in names], read)
-    return sorted({address for addresses in found.values() for address in addresses} - own)
 
 
 def _show(run: ScriptRun, phase: TlsPhase) -> None:
