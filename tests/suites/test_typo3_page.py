@@ -82,6 +82,7 @@ def follow_the_page(walk: Walk, address: str, folder: Path, stack: ExitStack) ->
     old = password.read_text()
     with visitors(address) as results, visitors(blog) as blog_results:
         walk.follow("A new password")
+        walk.follow("A new CA")
     results.extend(blog_results)
     assert password.read_text() != old
     assert all(results), f"{results.count(False)} of {len(results)} requests failed"

@@ -20,8 +20,8 @@ SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.
 VISITORS = 2
 COLLECT, COLLECT_LINK = "2. Collect the files for the site", "(#2-collect-the-files-for-the-site)"
 INSTALL_LINK, FOLDER = "[install the passwords]", re.compile(r"folder=[^\s`]+")
-KEEPS_OLD_PASSWORD = "./inv secrets.rotate --only app"
-"""The one command of the page that ends with status 1."""
+STOP_HALFWAY = ("./inv secrets.rotate --only app", "./inv certificates.renew --ca")
+"""The commands of the page that end with status 1."""
 
 
 @dataclass
@@ -103,7 +103,7 @@ class Walk:
                 self.web_server.follow(step)
 
     def _type(self, reader: Reader, step: Step) -> str:
-        if step.command != KEEPS_OLD_PASSWORD:
+        if step.command not in STOP_HALFWAY:
             return reader.follow(step)
         status, output = reader.run(step.command)
         assert status == 1, output
