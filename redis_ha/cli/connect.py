@@ -32,6 +32,8 @@ FORMS = {
     "redis-py": f"save it as app.py, then: {output.short_path(Path(sys.executable))} app.py",
     "ioredis": "save it as app.mjs, then: npm install ioredis && node app.mjs",
     "phpredis": "save it as app.php, then: php app.php",
+    "php-sessions": "this file contains a password, and needs `proxy.php_sessions = true`: see "
+    "docs/php-sessions.md",
     "typo3": "for a site on this machine. Most sites are better off with the extension "
     f"redis_sentinel: `{CMD} typo3.extension` writes it, and `{CMD} typo3.settings --mode "
     "sentinel` prints its settings for any web server",
@@ -57,8 +59,8 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     """Open redis-cli on the master, or print a client program.
 
     Words after `--` go to redis-cli: `connect -- GET example:1`.
-    Only `connect env` prints passwords. The programs read them from private
-    files; repeat the command after `secrets.rotate`.
+    Only `env` and `php-sessions` print passwords. The programs read them from
+    private files; repeat the command after `secrets.rotate`.
     """
     from redis_ha.operations.connect import printed_form
 

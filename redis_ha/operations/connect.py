@@ -24,6 +24,7 @@ from redis_ha.tool import locate
 
 PASSWORDS = "passwords"
 """The directory in the state folder with one file for each password that a client reads."""
+FORMS_WITH_PASSWORDS = ("env", "php-sessions")
 CLIENTS = ("redis-cli", "valkey-cli")
 
 
@@ -162,7 +163,7 @@ def _login(environment: Environment, role: str, user: str) -> ClientLogin:
 
 
 def printed_form(environment: Environment, form: str, user: str = "") -> str:
-    """Return settings or sample code. Only `env` contains passwords; other forms read files.
+    """Return settings or sample code. Forms that contain no password read it from a file.
 
     Raises:
         RedisHaError: there is no such user, or a change of TLS is unfinished.
@@ -170,24 +171,27 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
     if environment.tls.is_changing:
         raise NotApplicable("a change of TLS is unfinished", fix=f"`{CMD} up` finishes it")
     access = application_access(environment, user)
-    if form != "env":
+    if form not in FORMS_WITH_PASSWORDS:
         access.redis.save()
         access.sentinel.save()
     if form in roles.OPTIONAL:
         return SITE_SETTINGS.required_of(form)(environment, access, user)
+    user_prefix = _key_prefix(environment, user)
     return render(
         f"connect/{form}.j2",
         access=access,
         replicas=environment.topology.redis.min_replicas_to_write,
-        prefix=_key_prefix(environment, user),
+        user_prefix=user_prefix,
+        prefix=f"{user_prefix}example:",
+        session_database=min(1, environment.topology.redis.databases - 1),
     )
 
 
 def _key_prefix(environment: Environment, user: str) -> str:
-    """Return a key prefix that a user may write to: `shop:example:` for `shop:*`."""
+    """Return a key prefix that a user may write to: `shop:` for `shop:*`."""
     applications = environment.topology.table(Access).applications
     pattern = next((item.keys[0] for item in applications if item.name == user), "")
-    return re.split(r"[*?\[]", pattern)[0] + "example:"
+    return re.split(r"[*?\[]", pattern)[0]
 
 
 @dataclass(frozen=True)

@@ -114,6 +114,7 @@ def test_connect_prints_the_login_of_a_user(inv, fake):
     password = fake.environment.secrets["user_monitor"]
     assert password not in inv("connect --form env").out
     assert password in inv("connect --form env --user monitor").out
+    assert inv("connect php-sessions --user monitor").record["password"] == password
 
 
 @covers("monitor --once --backups")

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace RedisHa\Session;
 
 use RedisHa\Sentinel\Secret;
+use RedisHa\Sentinel\System;
 use RedisHa\Unavailable;
 
 /** The address of Redis, and the timeouts and key prefixes of sessions: a JSON file that only the pool can read. */
@@ -12,6 +13,8 @@ final class Settings
 {
     private const VARIABLE = 'REDIS_HA_SESSIONS';
     private const PATH = '/etc/redis-ha/web/sessions.json';
+    /** The role `proxy` installs this file beside `prepend.php`, with the settings that all sites share. */
+    private const INSTALLED_DEFAULTS = 'defaults.json';
     private const DEFAULTS = [
         'user' => '',
         'prefix' => 'session:',
@@ -30,6 +33,8 @@ final class Settings
         'tls_optional' => false,
     ];
     private const REQUIRED = ['address', 'port', 'password', 'database'];
+
+    private static ?string $sitePath = null;
 
     /**
      * @param string $sentinels their addresses, separated by commas; empty for the server at `address`
@@ -59,26 +64,27 @@ final class Settings
     ) {
     }
 
+    /** Use the JSON file in `session.save_path`, if it names one. The application may change that setting later. */
+    public static function useSavePath(): void
+    {
+        $path = (string) System::setting('session.save_path');
+        self::$sitePath = str_ends_with($path, '.json') ? $path : null;
+    }
+
     /** Return the path of the file. The role `web` installs the other settings of PHP in the same folder. */
     public static function path(): string
     {
         $path = function_exists('getenv') ? getenv(self::VARIABLE) : $_SERVER[self::VARIABLE] ?? '';
 
-        return $path ?: self::PATH;
+        return self::$sitePath ?? ($path ?: self::PATH);
     }
 
     /** @throws Unavailable the file cannot be read, or a required key is missing */
     public static function read(): self
     {
         $path = self::path();
-        $text = is_readable($path) ? file_get_contents($path) : false;
-        if ($text === false) {
-            throw new Unavailable("the session settings cannot be read: {$path}");
-        }
-        $content = json_decode($text, true);
-        if (!is_array($content)) {
-            throw new Unavailable("the session settings are not valid JSON: {$path}");
-        }
+        $defaults = dirname(__DIR__, 2) . '/' . self::INSTALLED_DEFAULTS;
+        $content = self::readJson($path) + (is_file($defaults) ? self::readJson($defaults) : []);
         $content['sentinels'] = implode(',', (array) ($content['sentinels'] ?? []));
         $values = array_filter($content, is_scalar(...)) + self::DEFAULTS;
         $values += $values['sentinels'] === '' ? [] : ['address' => '', 'port' => 0];
@@ -124,6 +130,21 @@ final class Settings
     public function withDatabase(int $database): self
     {
         return $this->with(['database' => $database]);
+    }
+
+    /** @return array<mixed> */
+    private static function readJson(string $path): array
+    {
+        $text = is_readable($path) ? file_get_contents($path) : false;
+        if ($text === false) {
+            throw new Unavailable("the session settings cannot be read: {$path}");
+        }
+        $content = json_decode($text, true);
+        if (!is_array($content)) {
+            throw new Unavailable("the session settings are not valid JSON: {$path}");
+        }
+
+        return $content;
     }
 
     /** @param array<string, mixed> $changes */

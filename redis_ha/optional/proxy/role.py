@@ -1,6 +1,7 @@
 """HAProxy: an address that always leads to the master, for clients without Sentinel support."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from ipaddress import ip_address
 from typing import Annotated, Any
 
@@ -8,10 +9,11 @@ from pydantic import AfterValidator, Field
 
 from redis_ha import roles
 from redis_ha.roles.connection import Connection
-from redis_ha.roles.file import File, Then, unit
+from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program
 from redis_ha.roles.role import Role, Spec, Topology
+from redis_ha.templates import PROJECT
 from redis_ha.tool import Tool
 from redis_ha.values import PORTS, Contradiction, Port, table
 
@@ -21,6 +23,12 @@ CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/haproxy.cfg"
 FORMER_CONFIG = f"{CONFIG}.former"
 """provision/proxy/2-configure.sh keeps the running file here, until the new one has worked."""
 STATUS = f"{DEFAULT_LAYOUT.scripts}/proxy-status.sh"
+HANDLER = f"{DEFAULT_LAYOUT.scripts}/php-sessions"
+HANDLER_SOURCES = (
+    *("autoload.php", "prepend.php", "src/*.php", "src/Session/*.php"),
+    *(f"sentinel/src/{name}.php" for name in ("Deadline", "Memory", "Secret", "System")),
+)
+"""The files of `php/` that the session handler needs behind the proxy."""
 
 
 def _one_address(text: str) -> str:
@@ -59,6 +67,14 @@ class Proxy:
     idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
     """Closes idle connections after this many seconds, including subscribers and blocking
     commands. Without it, they stay open for 24 days, which is HAProxy's longest timeout."""
+    php_sessions: bool = False
+    """Installs redis-ha's session handler beside each proxy, for your own PHP sites."""
+
+
+def _handler_files() -> Iterator[File]:
+    defaults = File("proxy/php-sessions.json.j2", f"{HANDLER}/defaults.json")
+    for file in (defaults, *copies(PROJECT / "php", HANDLER_SOURCES, HANDLER)):
+        yield replace(file, needed=lambda topology: topology.table(Proxy).php_sessions)
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
@@ -103,6 +119,7 @@ ROLE = Role(
         File("proxy/haproxy.cfg.j2", CONFIG, mode=0o640, group=ACCOUNT, then=Then.RELOAD),
         File("proxy/status.sh", STATUS, mode=0o755),
         unit("proxy/redis-proxy.service.j2"),
+        *_handler_files(),
     ),
     prepare=("provision/proxy/1-provision.sh",),
     in_image=True,
