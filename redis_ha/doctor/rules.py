@@ -17,6 +17,9 @@ from redis_ha.inventory.model import Client
 SHORTEST_MS = 1_000
 """A down-after up to this is risky. Without the hand-over, Sentinel pings and reconnects once in
 this time, and may replace a new master that has not answered a ping yet."""
+PRODUCTION_MS = 2_500
+"""Sentinel reconnects after half of down-after, and TCP repeats a lost SYN a second later. This
+value leaves time for both."""
 LONGEST_MS = 10_000
 """A longer down-after gets a note."""
 ELECTION_S = 3
@@ -43,6 +46,19 @@ def down_after(settings: Settings) -> Iterator[Finding]:
     else:
         return
     yield Finding("down-after-milliseconds", severity, str(now), str(better), why)
+
+
+def short_outages(settings: Settings) -> Iterator[Finding]:
+    """Mention the down-after that rides out a longer outage; for production servers only."""
+    if not settings.sentinels:
+        return
+    now = settings.down_after_ms
+    if _safe_down_after_ms(settings) <= now < PRODUCTION_MS:
+        why = (
+            f"a network outage of more than {now / 2000:g} s can cause a failover; {PRODUCTION_MS} "
+            f"rides out 1.5 s, but replaces a lost master {(PRODUCTION_MS - now) / 1000:g} s later"
+        )
+        yield Finding("down-after-milliseconds", Severity.NOTE, str(now), str(PRODUCTION_MS), why)
 
 
 def _safe_down_after_ms(settings: Settings) -> int:

@@ -201,7 +201,8 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
 
     def check_files(texts: ConfigTexts) -> list[Finding]:
         settings = read_settings(topology, texts)
-        return [*rules.check_settings(settings), *rules.guarantee(settings)]
+        notes = rules.short_outages(settings) if environment.choice.name == "hosts" else ()
+        return [*rules.check_settings(settings), *rules.guarantee(settings), *notes]
 
     # The inventory has only a part of the settings of adopted servers.
     planned = [] if is_adopted(topology) else check_files(provision_files.planned_texts(topology))

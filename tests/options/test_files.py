@@ -26,7 +26,9 @@ def test_init_writes_an_inventory(inv, tmp_path, monkeypatch):
     inv("init")
     inv("init --production")
     assert "hosts" not in tomllib.loads(Path("default.toml").read_text())
-    assert "hosts" in tomllib.loads(Path("production.toml").read_text())
+    production = tomllib.loads(Path("production.toml").read_text())
+    assert "hosts" in production
+    assert production["sentinel"]["down_after_ms"] == 2500
 
 
 @covers("schema --keys")

@@ -7,7 +7,7 @@ import pytest
 
 from redis_ha.doctor import rules, run, server_rules
 from redis_ha.text import MIB
-from tests.unit.builders import redis_view, snapshot
+from tests.unit.builders import on_machines, redis_view, snapshot
 from tests.unit.doctor.clusters import DOWN, cluster, file_of
 
 
@@ -17,6 +17,17 @@ def test_different_values_get_one_advice() -> None:
     settings = replace(settings, sentinels=(replace(first, down_after_ms=5000), *others))
     assert {finding.better for finding in rules.check_settings(settings)} >= {"2000 everywhere"}
     assert not any("600000" in finding.better for finding in rules.check_settings(settings))
+
+
+@pytest.mark.parametrize(("now", "notes"), [(1000, 0), (2000, 1), (2499, 1), (2500, 0)])
+def test_down_after_that_misses_short_outages(now: int, notes: int) -> None:
+    assert len([*rules.short_outages(cluster(down_after_ms=now))]) == notes
+
+
+def test_only_production_servers_get_a_note_on_short_outages(environment) -> None:
+    usual = run.examine_settings(environment, None)
+    (note,) = {*run.examine_settings(on_machines(environment), None)} - {*usual}
+    assert (note.setting, note.severity, note.better) == ("down-after-milliseconds", "note", "2500")
 
 
 def test_hostname_on_own_nodes_needs_no_refused_setting(environment) -> None:
