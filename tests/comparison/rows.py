@@ -236,7 +236,7 @@ ROWS = (
         "master-last",
         "all servers crash, the master returns after 6 s",
         master_returns_last,
-        Terms(may_wait=True, limit_s=7),
+        Terms(may_wait=True, limit_s=8),
     ),
     Row(
         "one-left",

@@ -60,7 +60,7 @@ class Setup:
     tls: bool = False
     history: bool = False
     maxmemory_mb: int = 256
-    down_after_s: int = DOWN_AFTER_S
+    down_after_s: float = DOWN_AFTER_S
     failover_timeout_s: int = 3
     handover: bool = False
 
@@ -83,7 +83,7 @@ class Setup:
             },
             "sentinel": {
                 "quorum": len(self.machines) // 2 + 1,
-                "down_after_ms": self.down_after_s * 1000,
+                "down_after_ms": round(self.down_after_s * 1000),
                 "failover_timeout_ms": self.failover_timeout_s * 1000,
                 "handover": self.handover,
             },

@@ -17,11 +17,12 @@ from tests.comparison.sets import SHIPPED, RunningSet
 from tests.servers import SERVERS
 from tests.soak.nodes import Nodes
 from tests.suites.conftest import SUMMARY
+from tests.suites.support.disturbances import PROMISED_OUTAGES_S
 from tests.suites.support.partitions import Network, separate_machines
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600), pytest.mark.needs("a root process")]
 
-OUTAGE_S, ROUND_S, WRITE_S = 1.2, 5, 0.02
+ROUND_S, WRITE_S = 5, 0.02
 OLD_LINK_S = 15
 """Sentinel replaces a silent link only if it is this old."""
 BUSY = """
@@ -32,9 +33,9 @@ numprocs = {count}
 """
 
 
-@pytest.fixture(scope="module")
-def with_tls() -> Iterator[tuple[RunningSet, Network]]:
-    setup, server = replace(SHIPPED, tls=True), SERVERS[-1]
+@pytest.fixture(scope="module", params=PROMISED_OUTAGES_S, ids="D={}".format)
+def with_tls(request) -> Iterator[tuple[RunningSet, Network]]:
+    setup, server = replace(SHIPPED, tls=True, down_after_s=request.param), SERVERS[-1]
     server.provide()
     with (
         sets.running("local", setup, is_plain=False, variables=server.variables) as running,
@@ -60,8 +61,9 @@ def busy_processes(nodes: Nodes, count: int) -> Iterator[None]:
         load(original)
 
 
-def error_in_outage(running: RunningSet, network: Network, outage_s: float = OUTAGE_S) -> str:
-    """Take the master off the network; return the first error of a client, if it gets one."""
+def error_in_outage(running: RunningSet, network: Network, outage_s: float = 0) -> str:
+    """Cut the master off, by default for the promised time; return a client's first error."""
+    outage_s = outage_s or PROMISED_OUTAGES_S[running.environment.topology.sentinel.down_after_s]
     master = running.settle()
     pause_until(now_s() + 1 + RANDOM.random())
     with running.nodes.client(master, timeout_s=30) as client:
@@ -91,7 +93,7 @@ def test_short_outage_rarely_causes_an_error(with_tls, per_core, share, rounds, 
 def test_promised_outage_causes_no_error_when_sentinels_reconnect(with_tls, rounds):
     for _ in range(rounds):
         pause_until(now_s() + OLD_LINK_S)
-        assert error_in_outage(*with_tls, outage_s=SHIPPED.down_after_s / 2) == ""
+        assert error_in_outage(*with_tls) == ""
 
 
 def test_long_outage_stops_the_master(with_tls):

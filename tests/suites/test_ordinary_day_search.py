@@ -18,6 +18,7 @@ from tests.suites.support.disturbances import (
     MASTER,
     OUTAGE,
     PAUSE,
+    PROMISED_OUTAGES_S,
     PROXY,
     REPLICAS,
     STALL,
@@ -32,7 +33,7 @@ from tests.suites.support.drawn_day import DrawnSet, Outcome
 FIXED_SEEDS = range(30, 33)
 COVERED_SHARE, ENOUGH_ROUNDS = 0.6, 50
 """A search of this many rounds proves too little if the rule covers a smaller share of them."""
-MIGRATION = Round((Step(OUTAGE, MASTER, drawn_day.MIGRATION_S, "both"),))
+MIGRATION = Round((Step(OUTAGE, MASTER, PROMISED_OUTAGES_S[2], "both"),))
 SLOW_SERIES = Round((Step(COMMANDS, MASTER, 1.2, count=4, gap_s=0.02),), round_trip_s=0.02)
 KNOWN_CASES = {
     Layout(): (
@@ -48,6 +49,7 @@ KNOWN_CASES = {
         Round((Step(PAUSE, REPLICAS, 2.2, after_s=after_s),), round_trip_s=0.2)
         for after_s in (1.5, 2, 2.5)  # at different moments of the proxy's slow check
     ),
+    Layout(down_after_s=2.5): (Round((Step(OUTAGE, MASTER, PROMISED_OUTAGES_S[2.5], "both"),)),),
     Layout(down_after_s=5): (
         Round((Step(OUTAGE, MASTER, 2.5, "both"),)),
         Round((Step(COMMANDS, MASTER, 2, count=3, gap_s=0.05),), round_trip_s=0.02),

@@ -12,6 +12,8 @@ from tests.suites.support.applications import PROXY_NODE
 SEEDS_PER_SET = 10
 """Starting a set takes as long as several rounds, so consecutive seeds share one."""
 STALL, PAUSE, OUTAGE, COMMANDS = "stall", "pause", "outage", "slow commands"
+PROMISED_OUTAGES_S = {2: 1.0, 2.5: 1.5}
+"""From each D on, an outage of this length must pass, even if TCP then delays a Sentinel's ping."""
 MASTER, REPLICA, REPLICAS, PROXY, ALL = "master", "a replica", "all replicas", "proxy", "all"
 """The machines that a step affects."""
 AWAY = {"replica": (REDIS,), "Sentinel": (SENTINEL,), "machine": (REDIS, SENTINEL, GUARD)}
@@ -29,7 +31,7 @@ class Layout(Setup):
         away: a key of `AWAY` for each replica's node that has lost these processes.
     """
 
-    down_after_s: int = 2
+    down_after_s: float = 2
     failover_timeout_s: int = 10
     handover: bool = True
     server: servers.Server = servers.SERVERS[-1]

@@ -32,8 +32,6 @@ PROXY_MACHINE = "web1"
 POLL_S = 0.04
 AFTER_S = 1.0
 """The clients continue for this time after a disturbance, and at least until D has passed."""
-MIGRATION_S = 1.2
-"""An outage of this length must pass, even if TCP then delays a Sentinel's ping."""
 CALM_S = 0.1
 """A machine that wakes a thread later than this is overloaded."""
 
@@ -81,8 +79,9 @@ class Outcome:
 
     @property
     def _is_migration(self) -> bool:
-        steps = self.round.steps
-        is_short = all(step.kind != STALL and step.seconds <= MIGRATION_S for step in steps)
+        steps, promises = self.round.steps, disturbances.PROMISED_OUTAGES_S
+        limit_s = max(promises[one] for one in promises if one <= self.timing.down_after_s)
+        is_short = all(step.kind != STALL and step.seconds <= limit_s for step in steps)
         return bool(self.round.outages_s) and is_short and self.is_calm
 
     @property

@@ -30,6 +30,7 @@ def is_disturbed(day):
         (1.2, {}),
         (1.2, {"round_trip_s": 0.05, "has_tls": True}),
         (1.2, {"size": 5, "min_replicas": 2, "quorum": 2}),
+        (1.5, {"down_after_s": 2.5}),
         (2.5, {"down_after_s": 5}),
     ],
     ids=str,
