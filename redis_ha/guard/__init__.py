@@ -9,11 +9,11 @@ held.
     survey, view, link        what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions
-    server, election, backoff, handover, priority
+    server, election, backoff, handover, drain, priority
                               what it does
     reporter, memory, mark, recovery
                               what it tracks about its own server's data
-    system, connection, stream, disk, storage, replaced, history, watchdog
+    system, connection, stream, inquiry, disk, storage, replaced, history, watchdog
                               the machine
 
 Nodes run a copy of this package with their own Python, so it may use only the standard

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
+from functools import partial
 from typing import Any
 
 from .config import Config, Login
+from .inquiry import Abandoned, Inquiry, hides_kills
 from .stream import Command, Refused, Stream
 from .system import System
 from .view import PEER
@@ -25,18 +27,21 @@ class Connection:
     Attributes:
         name: its name in `CLIENT LIST`.
         timeout_s: the reply timeout. It grows after a timeout, and shrinks with quick replies.
+        was_abandoned: it has ended with `Abandoned` since its owner last reset this flag.
     """
 
     def __init__(
         self, config: Config, system: System, endpoint: tuple[str, int], login: Login
     ) -> None:
         self.name, self.timeout_s = PEER, TIMEOUT_S
-        self._system, self._endpoint, self._login = system, endpoint, login
+        self.was_abandoned = False
+        self._config, self._system, self.endpoint, self._login = config, system, endpoint, login
         self._is_redis = endpoint[1] == config.port
         self._cas = [config.ca]
         if config.ca and config.may_be_plain:
             self._cas.append("")
         self._stream: Stream | None = None
+        self._inquiry: Inquiry | None = None
 
     @property
     def is_open(self) -> bool:
@@ -53,6 +58,10 @@ class Connection:
 
     def pipeline(self, *commands: Command) -> list[Any]:
         """Run commands and return their replies. Error replies are returned as `Refused`."""
+        self.open()
+        self.send(*commands)
+        with suppress(Abandoned):  # `open` could not see that it was closed
+            return self.receive(len(commands))
         self.open()
         self.send(*commands)
         return self.receive(len(commands))
@@ -76,12 +85,14 @@ class Connection:
         except OSError:
             self.close()
             raise
+        if self._inquiry:
+            self._inquiry.expect_reply()
 
     def receive(self, count: int, extra_s: float = 0) -> list[Any]:
         """Read `count` replies, allowing `extra_s` more for a blocking command."""
         start_s = self._system.monotonic()
         try:
-            replies = self._open_stream().receive(count, self.timeout_s + extra_s)
+            replies = self._receive(count, self.timeout_s + extra_s)
         except OSError as error:
             self._fail(error)
             raise
@@ -90,7 +101,12 @@ class Connection:
 
     def wait_readable(self, timeout_s: float) -> bool:
         """Wait for a reply without reading it; return False if none has arrived in time."""
-        return self._open_stream().wait_readable(timeout_s)
+        try:
+            return (self._inquiry or self._open_stream()).wait_readable(timeout_s)
+        except Abandoned:
+            self.close()
+            self.was_abandoned = True
+            raise
 
     def wait_closed(self, timeout_s: float) -> bool:
         """Sleep until the timeout; return True early if the server closes the connection.
@@ -109,7 +125,12 @@ class Connection:
         """Close the connection and reset its name, which may not suit the next Redis process."""
         if self._stream:
             self._stream.close()
-        self._stream, self.name = None, PEER
+        self._stream, self._inquiry, self.name = None, None, PEER
+
+    def _receive(self, count: int, timeout_s: float) -> list[Any]:
+        if self._inquiry and not self.wait_readable(timeout_s):
+            raise socket.timeout("timed out")
+        return self._open_stream().receive(count, timeout_s)
 
     def _open_stream(self) -> Stream:
         if not self._stream:
@@ -127,19 +148,43 @@ class Connection:
 
     def _connect(self, is_hurried: Callable[[], bool]) -> None:
         user, password = self._login
-        commands = [("AUTH", user or "default", password), ("CLIENT", "SETNAME", self.name)]
+        commands: list[Command] = [
+            ("AUTH", user or "default", password),
+            ("CLIENT", "SETNAME", self.name),
+        ]
         if self._is_redis:  # `maxmemory-clients` must not close it
-            commands.append(("CLIENT", "NO-EVICT", "on"))
+            commands += [("CLIENT", "NO-EVICT", "on"), ("HELLO",)]
         try:
             self._stream = self._system.connect(
-                self._endpoint, self._cas[0], self.timeout_s, is_hurried
+                self.endpoint, self._cas[0], self.timeout_s, is_hurried
             )
+            sent_s = self._system.monotonic()
             self._stream.send(commands)
-            checked(self._stream.receive(len(commands), self.timeout_s)[:1])
+            login, *_, hello = self._stream.receive(len(commands), self.timeout_s)
+            checked([login])
         except OSError as error:
             self._fail(error)
             self._cas.reverse()  # while TLS is being turned on or off, alternate between both
             raise
+        if isinstance(hello, list):
+            self._prepare_inquiry(pairs(hello), self._system.monotonic() - sent_s)
+
+    def _prepare_inquiry(self, hello: Mapping[str, str], round_trip_s: float) -> None:
+        """Watch for a crash of the guard's own server, and for kills that a server hides."""
+        if self.endpoint[0] == self._config.address or hides_kills(hello["version"]):
+            is_gone = partial(self._is_gone, hello["id"])
+            self._inquiry = Inquiry(self._system, self._open_stream(), is_gone, round_trip_s)
+
+    def _is_gone(self, client_id: str) -> bool:
+        """Return True if a new connection proves that the server no longer has this client."""
+        with closing(Connection(self._config, self._system, self.endpoint, self._login)) as new:
+            try:
+                new.open()
+                new._inquiry = None
+                hello, clients = new.batch(("HELLO",), ("CLIENT", "LIST", "ID", client_id))
+            except OSError as error:
+                return isinstance(error, ConnectionRefusedError)
+        return not clients or int(pairs(hello)["id"]) <= int(client_id)  # a restart reuses the IDs
 
 
 def exchange(commands: Mapping[Connection, Sequence[Command]]) -> dict[Connection, list[Any]]:

@@ -28,6 +28,20 @@ class Announcer:
         self.senders = {
             sentinel: pairs(others[0]) for sentinel, (others,) in replies.items() if others
         }
+        if len(self.senders) < len(replies):
+            self._introduce(list(replies))
+
+    def _introduce(self, sentinels: Sequence[Connection]) -> None:
+        """Give a real peer to each Sentinel that knows none, as after `SENTINEL RESET`.
+
+        Without a master, they would never find each other again.
+        """
+        for peer, (run_id,) in exchange(dict.fromkeys(sentinels, (("SENTINEL", "MYID"),))).items():
+            address, port = peer.endpoint
+            sender = {"ip": address, "port": str(port), "runid": run_id}
+            for sentinel in sentinels:
+                if sentinel is not peer:
+                    self.senders.setdefault(sentinel, sender)
 
     def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
         """Announce a master; return True if any Sentinel then has this epoch or a later one."""

@@ -7,19 +7,20 @@ hand-over that stops at any step loses no confirmed write.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import NamedTuple
 
 from . import heir
 from .config import Config
 from .connection import TIMEOUT_S, Connection, exchange
 from .disk import STAY
+from .drain import Drain
 from .election import Election
 from .heir import Declined, NotYet
-from .server import DEMOTE, DROP_CLIENTS, DROP_REPLICAS, POLL_S, PROMOTE, OwnServer
+from .server import DEMOTE, DROP_CLIENTS, DROP_MASTER, DROP_REPLICAS, POLL_S, PROMOTE, OwnServer
 from .survey import Survey, parse_info
 from .system import System
-from .view import ELECTED, HANDING_OVER, View
+from .view import ELECTED, HANDING_OVER, ServerView, View
 
 STAY_S = 600
 """The `STAY` file expires after this time, in case the command that wrote it was killed."""
@@ -27,6 +28,8 @@ ANSWER_S = 0.4
 """The minimum timeout of a survey. At the promotion, a decision may be twice the timeout old."""
 CATCH_UP_S = 0.5
 """How long to wait for a replica to receive all writes."""
+LAST_WRITES_S = 0.05
+"""How long the replicas get to read a crashed master's last writes, if their links stay open."""
 FIRST_REPLICAS_S = 0.4
 """How long the announcement waits for the new master to get enough replicas to accept writes."""
 PAUSE_MS = 1000
@@ -38,7 +41,10 @@ UNPAUSE = ("CLIENT", "UNPAUSE")
 
 
 class HandoverResult(NamedTuple):
-    """The new master, the wall-clock time at which writes were paused, and the pause's length."""
+    """The new master, the wall-clock time at which writes were paused, and the pause's length.
+
+    The pause begins when the proxies hold connections, and ends when the new master accepts writes.
+    """
 
     master: str
     at_s: float
@@ -68,6 +74,11 @@ class Handover:
             view = self._take_survey()._replace(waited_s=self._system.monotonic() - last_s)
             return heir.after_crash(view, history, last_s - first_s)
 
+        if self._own.has_child:
+            try:
+                self._retry(choose, LAST_WRITES_S)
+            except NotYet:
+                self._unlink_replicas()
         master = self._retry(choose, CATCH_UP_S)
         election = self._election()
         self._promote(master, election)
@@ -84,18 +95,34 @@ class Handover:
         self._check_permission()
         with suppress(NotYet):  # find hung peers now, so that later surveys do not wait for them
             heir.before_stop(self._take_survey(TIMEOUT_S), server, wanted)
+        self._drain_proxies(server, wanted)
         with ExitStack() as pause:
             with system.lock():  # keeps the guard's loop from acting until there is a new master
-                at_s, start_s = system.time(), system.monotonic()
-                self.paused_at_s = start_s
+                start_s = self.paused_at_s = self.paused_at_s or system.monotonic()
                 pause.enter_context(self._paused())
                 master, election = self._replace(wanted)
-            self._announce(master, election)
+            is_writable = self._announce(master, election)
             self._release_clients()
-        result = HandoverResult(master, at_s, system.monotonic() - start_s)
+        if not is_writable:
+            with suppress(OSError):
+                self._survey.connection(master).open()
+                self._wait_writable(master, JOIN_S)
+        held_s = system.monotonic() - start_s
+        result = HandoverResult(master, system.time() - held_s, held_s)
         with suppress(NotYet):
             self._retry(lambda: self._check_joined(master, server.replicas), JOIN_S)
         return result
+
+    def _drain_proxies(self, server: ServerView, wanted: str) -> None:
+        """Drain the proxies that listen, after all checks that are possible without a pause."""
+        with suppress(OSError):  # the hand-over also works without it
+            drain = Drain(self._config.address, self._system, self._own.connection)
+            if not drain.listeners:
+                return
+            self._retry(lambda: heir.before_stop(self._take_survey(), server, wanted), CATCH_UP_S)
+            self._election()  # declines unless the Sentinels accept vote requests
+            self.paused_at_s = self._system.monotonic()
+            drain.run()
 
     def _check_permission(self) -> None:
         """Raise `Declined` if a command has recently turned the hand-over off for this process."""
@@ -139,12 +166,20 @@ class Handover:
         self._retry(lambda: heir.before_stop(self._take_survey(), own.read(), wanted), CATCH_UP_S)
         election = self._election()
         own.connection.batch(DEMOTE, DROP_REPLICAS)
-        master = heir.before_stop(self._view, own.read(), wanted)
+        server = own.read()
+        if own.has_child:
+            self._unlink_replicas()
+        master = heir.before_stop(self._view, server, wanted)
         exchange({self._survey.connection(master): [UNPAUSE]})
         self._promote(master, election)
         with suppress(OSError):  # from now on the guard may let this server join, but not resume
             own.connection.call("CLIENT", "SETNAME", HANDING_OVER)
         return master, election
+
+    def _unlink_replicas(self) -> None:
+        """Close the replicas' ends of their links, because a child keeps the other ends open."""
+        replicas = (one for one in self._view.servers if one.follows == self._config.address)
+        exchange({self._survey.connection(one.address): [DROP_MASTER] for one in replicas})
 
     def _promote(self, master: str, election: Election) -> None:
         """Win the election, then promote the replica."""
@@ -157,19 +192,16 @@ class Handover:
         name = ("CLIENT", "SETNAME", ELECTED)  # signals to the other guards that they may join it
         self._survey.connection(master).batch(name, PROMOTE, *DROP_CLIENTS)
 
-    def _announce(self, master: str, election: Election) -> None:
+    def _announce(self, master: str, election: Election) -> bool:
         """Let the replicas join the new master, then announce it to the Sentinels.
 
-        In the opposite order, clients would get `NOREPLICAS`.
+        In the opposite order, clients would get `NOREPLICAS`. Return whether it accepts writes yet.
         """
-        connection = self._survey.connection(master)
-        try:
+        with closing(self._survey.connection(master)):
             self._wake_guards(master)
-            with suppress(NotYet):
-                self._retry(lambda: self._check_writable(connection), FIRST_REPLICAS_S)
+            is_writable = self._wait_writable(master, FIRST_REPLICAS_S)
             election.announce(master)
-        finally:
-            connection.close()
+        return is_writable
 
     def _wake_guards(self, master: str) -> None:
         """Wake the other guards by closing their connections, so that their servers join now."""
@@ -178,6 +210,13 @@ class Handover:
         if len(others) < self._own.min_replicas:  # the old master is needed as a replica
             connections.append(self._own.connection)
         exchange(dict.fromkeys(connections, DROP_CLIENTS))
+
+    def _wait_writable(self, master: str, timeout_s: float) -> bool:
+        """Wait until the new master accepts writes; return False on a timeout."""
+        with suppress(NotYet):
+            self._retry(lambda: self._check_writable(self._survey.connection(master)), timeout_s)
+            return True
+        return False
 
     def _check_writable(self, master: Connection) -> str:
         """Raise `NotYet` unless the new master has enough replicas to accept writes."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from . import disk, mark
 from .config import Config
@@ -28,6 +28,7 @@ SETTINGS = (
     *("masteruser", "masterauth", "replica-priority", "min-replicas-to-write"),
     *(*disk.PLACES, DISKLESS_LOAD),
 )
+CHILDREN = ("aof_rewrite_in_progress", "rdb_bgsave_in_progress", "module_fork_in_progress")
 POLL_S = 0.005
 EXIT_CHECKS = 20
 """The number of connection attempts within which an exited process must refuse one."""
@@ -53,7 +54,7 @@ class OwnServer:
         self.connection = Connection(config, system, (config.address, config.port), config.redis)
         self.info: dict[str, str] = {}
         self.settings: dict[str, str] = {}
-        self.is_full = False
+        self.is_full = self._has_restarted = False
         self._config, self._system = config, system
         self._changes_at_mark, self._replicas_at_mark, self._replicas = "", 0, 0
 
@@ -63,14 +64,26 @@ class OwnServer:
         commands = (INFO, ("CONFIG", "GET", *SETTINGS), mark.READ)
         info, settings, reply = self.connection.pipeline(*commands)
         checked([info, settings])
-        self.info, self.settings = parse_info(info), pairs(settings)
+        fields = parse_info(info)
+        self._check_process(fields["run_id"])
+        self.info, self.settings = fields, pairs(settings)
         server = parse_server(self._config.address, self.info, reply)
         self._replicas = server.replicas
         return server
 
+    def _check_process(self, run_id: str) -> None:
+        """Raise `ConnectionError` once if a child has hidden a crash until after the restart."""
+        is_new = self.connection.was_abandoned and run_id != self.info.get("run_id")
+        self._has_restarted = is_new and not self._has_restarted
+        if self._has_restarted:
+            raise ConnectionError("Redis has restarted")
+        self.connection.was_abandoned = False
+
     def has_ended(self) -> bool:
-        """Return True if the Redis process has exited, which shows as a refused connection."""
+        """Return True if the Redis process has exited: it refuses connections, or is a new one."""
         for _ in range(EXIT_CHECKS):
+            if self._has_restarted:
+                return True
             try:
                 self.read()
             except ConnectionRefusedError:
@@ -152,9 +165,9 @@ class OwnServer:
     def drop_applications(self) -> None:
         """Disconnect applications, but not Sentinels, replication, guards or redis-ha commands."""
         (clients,) = self.connection.batch(("CLIENT", "LIST"))
-        entries = map(client_fields, clients.splitlines())
+        entries = filter(is_application, map(client_fields, clients.splitlines()))
         if kills := [
-            ("CLIENT", "KILL", "ID", entry["id"]) for entry in entries if _is_application(entry)
+            ("CLIENT", "KILL", "ID", entry["id"]) for entry in entries if not _is_logging_in(entry)
         ]:
             self.connection.batch(*kills)
 
@@ -179,6 +192,11 @@ class OwnServer:
     @property
     def is_rewriting(self) -> bool:
         return is_rewriting(self.info)
+
+    @property
+    def has_child(self) -> bool:
+        """True if a forked child may keep the server's connections open after they have ended."""
+        return has_child(self.info) or self.connection.was_abandoned
 
     def write_mark(self, new: mark.Mark) -> None:
         """Write a mark, lifting `maxmemory` for it if necessary."""
@@ -215,12 +233,20 @@ def kill_commands(clients: str, sources: Collection[str]) -> list[Command]:
     ]
 
 
-def _is_application(client: dict[str, str]) -> bool:
+def is_application(client: dict[str, str]) -> bool:
     """Return True if an entry of `CLIENT LIST` belongs to an application."""
     is_own = client["name"] == "redis-ha" or client["name"].startswith((NAME, "sentinel-"))
     is_replication = "M" in client["flags"] or "S" in client["flags"]
-    is_logging_in = client["age"] == "0" and client.get("cmd") in LOGIN
-    return not (is_own or is_replication or is_logging_in)
+    return not (is_own or is_replication)
+
+
+def _is_logging_in(client: dict[str, str]) -> bool:
+    return client["age"] == "0" and client.get("cmd") in LOGIN
+
+
+def has_child(info: Mapping[str, object]) -> bool:
+    """Return True if a server has forked for a rewrite or a snapshot."""
+    return any(str(info.get(field)) == "1" for field in CHILDREN)
 
 
 def is_out_of_memory(reply: object) -> bool:

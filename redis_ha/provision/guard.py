@@ -38,7 +38,8 @@ HANDOVER_RIGHTS = handover_obstacles.RIGHTS["redis"]
 VOTE_RIGHT = "+sentinel|is-master-down-by-addr"
 SENTINEL_RIGHTS = (
     "+client|setname +sentinel|get-master-addr-by-name +sentinel|master +sentinel|replicas "
-    "+sentinel|failover +sentinel|reset +sentinel|sentinels +publish &__sentinel__:hello"
+    "+sentinel|failover +sentinel|reset +sentinel|sentinels +sentinel|myid +publish "
+    "&__sentinel__:hello"
 )
 
 

@@ -12,7 +12,16 @@ import pytest
 
 from redis_ha.guard.heir import YOUNG_S
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.soak.nodes import DOWN_AFTER_S, MASTER_NAME, REDIS, SENTINEL, Nodes, Setup, started
+from tests.soak.nodes import (
+    DOWN_AFTER_S,
+    MACHINE,
+    MASTER_NAME,
+    REDIS,
+    SENTINEL,
+    Nodes,
+    Setup,
+    started,
+)
 from tests.soak.writer import RETURNS_S, Writer
 from tests.suites.support import interrupted_handover
 from tests.suites.support.guard_case import Case, TimeLimit
@@ -98,6 +107,16 @@ def test_guard_leaves_a_crash_to_sentinel_while_a_replica_hangs(case: Case) -> N
         assert named(nodes) == {nodes.address(case.master)}
     finally:
         nodes.signal(SIGCONT, [complete], REDIS)
+    case.assert_nothing_lost()
+
+
+@night
+def test_sentinels_that_are_reset_without_a_master_get_a_new_one(case: Case) -> None:
+    case.nodes.signal(SIGSTOP, [case.master], *MACHINE)
+    case.nodes.kill([case.master], *MACHINE)
+    for name in case.replicas:
+        assert case.nodes.ask(name, "SENTINEL", "RESET", MASTER_NAME, role=SENTINEL)
+    case.write()
     case.assert_nothing_lost()
 
 

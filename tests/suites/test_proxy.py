@@ -4,6 +4,7 @@ import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -22,6 +23,7 @@ from redis_ha.provision import apply
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
+from tests.suites.support import short_requests
 from tests.suites.support.proxy_writers import (
     KEPT,
     NEW,
@@ -30,6 +32,7 @@ from tests.suites.support.proxy_writers import (
     forwarded,
     writing,
 )
+from tests.suites.support.steps import restart_by_systemd
 
 HOST_LOSS = "host-loss"
 """Stands for the fault that stops a whole node of the provider."""
@@ -144,6 +147,20 @@ def test_the_proxy_follows_a_switchover(
     assert len(record.failed(NEW)) <= 3  # the proxy detects the change within 0.1 s
     time_limit(max(reconnect_times(record, start_s, old).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
+
+
+@pytest.mark.night
+@pytest.mark.only_on("docker", "vagrant", reason="local nodes cannot reboot")
+def test_reboots_of_the_master_only_delay_short_requests(
+    environment: Environment, save_record: SaveRecord, tmp_path: Path
+) -> None:
+    with short_requests.running(short_requests.install(tmp_path), environment) as requests:
+        for _ in range(3):
+            master = environment.node(str(wait.wait_settled(environment).master))
+            restart_by_systemd(environment, master, "reboot")
+            assert wait.wait_healthy(environment).master != master.name
+    save_record("proxy", {"reboot_s": requests.longest_s}, f"reboots: {requests.longest_s:.2f} s")
+    assert requests.errors == []
 
 
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes have no network of their own")

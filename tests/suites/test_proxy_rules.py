@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.cluster.changing import wait
+from redis_ha.guard import drain
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import servers
 from tests.suites.support import applications
@@ -78,6 +79,30 @@ def test_a_new_connection_waits_for_a_late_master(bare: BareProxy) -> None:
             waiting = pool.submit(bare.client)
             bare.wait_for(lambda status: status.connections == 1)
         assert waiting.result().server == bare.address("redis1")
+
+
+def tell_proxy(bare: BareProxy, message: str) -> None:
+    """Send a message of a planned hand-over, as soon as the proxy listens."""
+    with bare.redis("redis1") as master:
+        command = ("PUBLISH", drain.CHANNEL + bare.address("redis1"), message)
+        wait_until(lambda: int(master.send(*command)), what="the proxy listens", timeout_s=30)
+
+
+def test_a_handover_that_dies_delays_new_connections_briefly(bare: BareProxy, time_limit) -> None:
+    def delay_s(message: str, logged: str) -> float:
+        known, start_s = len(bare.log.read_text()), now_s()
+        tell_proxy(bare, message)
+        wait_until(lambda: logged in bare.log.read_text()[known:], what=logged, timeout_s=30)
+        assert bare.client().server == bare.address("redis1")
+        return now_s() - start_s
+
+    connection = bare.client()
+    held_s = delay_s(drain.HOLD, " redis/redis1 is stopping")
+    assert connection.send("PING") == "PONG"
+    closed_s = delay_s(drain.CLOSE, " redis/redis1 is DOWN")
+    assert_closed(connection)
+    assert min(held_s, closed_s) > 0.7
+    time_limit(held_s + closed_s, 3)
 
 
 def test_a_minority_of_sentinels_changes_nothing(bare: BareProxy) -> None:

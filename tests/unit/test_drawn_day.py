@@ -24,7 +24,8 @@ def harmed(kind, seconds, timing=SHIPPED, round_trip_s=0.0, **observed):
     [
         harmed(STALL, 1.5),
         harmed(STALL, 1.3, round_trip_s=0.15),
-        harmed(OUTAGE, 1.2, ping_s=2.1),
+        harmed(OUTAGE, 1.0, ping_s=2.1),
+        harmed(OUTAGE, 1.5, Timing(2.5, 5), ping_s=2.4),
         harmed(OUTAGE, 2.4, PATIENT, round_trip_s=0.05),
     ],
     ids=str,

@@ -27,7 +27,9 @@ from redis_ha.cluster.reading.sentinel import SentinelClient, sentinel_client
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, NotApplicable, ServerRefused, Unreachable
+from redis_ha.guard.inquiry import hides_kills
 from redis_ha.guard.rules import PREFERRED
+from redis_ha.guard.server import has_child
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
 from redis_ha.roles.guard import CANDIDATE
@@ -96,6 +98,7 @@ INFO every second, and needs three ticks of up to 100 ms: start, choice of the r
 MOMENT_WITHIN_S = 11.0
 """Sentinel sends INFO every 10 s at least, and notes the reply in its next tick."""
 NAMED_WITHIN_S = 4.0
+CHILD_S = 60
 POLL_S = 0.01
 NONE_AGREES = "the Sentinels do not agree on the master"
 
@@ -186,6 +189,8 @@ def switch_over(
     if to and not environment.node(to).spec.priority:
         raise CheckFailed(f"{to} has `priority = 0` in the inventory, so it cannot be master")
     before = wait.wait_settled(environment, wait.LEARNS_S, snapshot=snapshot)
+    if _wait_for_child(environment, before.masters[0], log):
+        before = wait.wait_settled(environment, wait.LEARNS_S)
     old, new = before.masters[0], _intact_target(environment, before, to, log)
     old_node = environment.node(old.name)
     saved = persist.read_saved(environment, before)
@@ -199,6 +204,30 @@ def switch_over(
     if (recorded := _RECORDED.get()) is not None:
         recorded.append(switchover)
     return switchover
+
+
+def _wait_for_child(environment: Environment, master: RedisState, log: Log) -> bool:
+    """Wait while the master could not disconnect its clients; return True if there was a wait.
+
+    Direct clients would hang until their timeout, or until the child exits.
+    """
+
+    def can_disconnect() -> bool:
+        with _connected(environment, master) as client:
+            info: Any = client.info()
+            is_affected = hides_kills(str(info["redis_version"])) and has_child(info)
+            return not (is_affected and any(map(cluster_client.is_client, client.client_list())))
+
+    if can_disconnect():
+        return False
+    log(
+        f"{master.name}: waiting up to {CHILD_S} s for a rewrite or snapshot, "
+        "during which Redis 7.0 cannot disconnect its clients"
+    )
+    what = f"{master.name} has finished its rewrite or snapshot"
+    if not poll(can_disconnect, what=what, timeout_s=CHILD_S, interval_s=wait.SLOW_POLL_S):
+        log(f"{master.name}: switching anyway; direct clients may hang until their own timeout")
+    return True
 
 
 def _switch(environment: Environment, before: Snapshot, new: RedisState) -> Timing:

@@ -6,6 +6,7 @@ from math import ceil
 
 from redis_ha.cluster.judging.guards import FULL_PROXY
 from redis_ha.errors import CommandFailed, NotStarted, RedisHaError
+from redis_ha.guard import drain
 from redis_ha.guard.timing import Timing, fenced_lag_s
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
@@ -35,6 +36,12 @@ RETRY_MS = 50
 LATE_MS = 200
 """New connections wait while the master's reply is overdue by more than this. If it hangs, they
 are then not closed with the others."""
+HOLD_MS, CLOSE_MS = 900, 1700
+"""How long each message of a planned hand-over holds new connections. The second has to last until
+a check has seen the master step down."""
+LISTENER_CHECKS = (70, 110)
+"""The lifetimes of the two subscriptions to these messages, in check intervals. Renewing them
+replaces a dead connection, and takes one interval."""
 CONNECT_MS, TLS_CONNECT_MS = 500, 15_000
 """The connect timeout. Without TLS, a connection to a lost machine soon gives up, and waits for the
 next master. With TLS it includes the handshake: if a busy proxy abandoned and repeated many
@@ -88,6 +95,7 @@ def variables(
         "fatal": proxy_service.critical_nodes(topology),
         "way_out": "a third machine with a Sentinel is the way out",
         "takes_writes": takes_writes(topology.redis.min_replicas_to_write),
+        "drain": drain,
         "is_full": IS_FULL,
         "full_name": f"{FULL_PROXY}{node.name}",
         "pause_slots": TLS_PAUSE_SLOTS if environment.tls.is_used else PAUSE_SLOTS,
@@ -125,6 +133,9 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
         "master_ticks": ceil((master_ms + silence_ms) / TICK_MS),
         "busy_ticks": ceil((slow_master_ms + patience_ms) / TICK_MS),
         "sentinel_ticks": ceil((slow_check_ms + lost_check_ms + silence_ms) / TICK_MS),
+        "hold_ticks": HOLD_MS // TICK_MS,
+        "close_ticks": CLOSE_MS // TICK_MS,
+        "listeners_ms": [count * check_ms for count in LISTENER_CHECKS],
         # After an outage, a new check is answered sooner than one that TCP has to retransmit.
         "reply_ms": round(timing.short_stall_s * 1000) or silence_ms,
         "busy_reply_ms": patience_ms,

@@ -1,8 +1,11 @@
 """Each check of a hand-over and of its election, with the event against which it protects."""
 
+from ast import literal_eval
+
 import pytest
 
 from redis_ha.guard.disk import STAY
+from redis_ha.guard.drain import LISTENER
 from redis_ha.guard.handover import STAY_S
 from tests.unit.guard.simulation import faults
 
@@ -40,6 +43,83 @@ def test_old_master_does_not_resume_while_its_successor_is_slow(bench):
     assert "declined" not in outcome(bench, old)
     assert bench.names == {new}
     assert not bench.sent(old, "^resuming")
+
+
+def hand_over_with_a_proxy(bench):
+    old = bench.nodes[0]
+    old.redis.subscribers = f"id=proxy name={LISTENER}\n"
+    faults.hand_over(old)
+    return outcome(bench, old)
+
+
+def test_proxies_are_drained_before_the_pause(bench):
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    packets = bench.sent(bench.nodes[0], "drain|PAUSE|KILL")
+    assert [packet.text.split()[-1] for packet in packets[:3]] == ["hold", "close", "WRITE"]
+
+
+def test_lagging_replicas_stop_it_before_the_drain(bench):
+    for replica in bench.nodes[1:]:
+        faults.lag(replica)
+    bench.world.write()
+    assert "has all writes" in hand_over_with_a_proxy(bench)
+    assert not bench.sent(bench.nodes[0], "drain|KILL")
+
+
+def test_refused_vote_requests_stop_it_before_the_drain(start):
+    bench = start(hands_over=True, sentinels="refuse")
+    assert "declined" in hand_over_with_a_proxy(bench)
+    assert not bench.sent(bench.nodes[0], "drain|KILL")
+
+
+@pytest.mark.parametrize(("begin", "name"), [(faults.crash, LISTENER), (faults.hand_over, "app")])
+def test_no_drain_after_a_crash_or_without_a_proxy(bench, begin, name):
+    old, new, _ = bench.nodes
+    old.redis.subscribers = f"id=other name={name}\n"
+    begin(old)
+    assert bench.run_until(lambda: bench.names == {new}) < 0.1
+    assert not bench.sent(old, "drain")
+
+
+@both_kinds
+@pytest.mark.parametrize("forked_s", [0, 1])
+def test_children_that_keep_connections_open_do_not_slow_it(start, begin, forked_s):
+    bench = start(hands_over=True, forks=True)
+    old, new, replica = bench.nodes
+    for node in bench.nodes:
+        node.redis.fork()
+    bench.run(forked_s)
+    begin(old)
+    assert bench.run_until(lambda: bench.names == {new} and replica.redis.is_linked) < 0.8
+    assert replica.redis.follows is new
+    assert not new.redis.refusal()
+
+
+def test_crash_is_noticed_although_a_child_hides_it_until_after_the_restart(start):
+    bench = start(hands_over=True, forks=True)
+    (old := bench.nodes[0]).redis.fork()
+    old.redis.kill()
+    old.start_redis()
+    assert outcome(bench, old).startswith("handed over")
+
+
+def test_stalled_master_with_a_child_has_not_crashed(start):
+    bench = start(hands_over=True, forks=True)
+    (master := bench.nodes[0]).redis.fork()
+    faults.hang(master)
+    bench.run(0.9)
+    faults.wake(master)
+    bench.run(1)
+    assert bench.sent(master, "HELLO")
+    assert not bench.sent(master, "KILL|retrying|handed|leaving")
+
+
+def test_reported_pause_lasts_until_the_new_master_accepts_writes(bench):
+    old, _, replica = bench.nodes
+    for node in (old, replica):
+        bench.before(node, JOIN, stall_s=0.9)
+    faults.hand_over(old)
+    assert literal_eval(outcome(bench, old).partition(" ")[2])["held_s"] >= 0.9
 
 
 def test_it_needs_the_setting(start):

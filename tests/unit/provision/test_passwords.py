@@ -55,9 +55,8 @@ def test_console_and_sessions_read_json(texts: dict[str, str]) -> None:
 def test_proxy_sends_the_command(texts: dict[str, str]) -> None:
     login = f"*3\r\n$4\r\nAUTH\r\n$7\r\nmonitor\r\n${len(ODD)}\r\n{ODD}\r\n"
     sent = [bytes.fromhex(digits).decode() for digits in AUTH.findall(texts["haproxy.cfg"])]
-    assert (
-        sum(login in text for text in sent) == 2 * len(builders.NAMES) + 1
-    )  # and the backend `full`
+    # Each node has checks of Redis and Sentinel, and two listeners. The last is the backend `full`.
+    assert sum(login in text for text in sent) == 4 * len(builders.NAMES) + 1
 
 
 def test_php_redis_decodes_the_address(tmp_path: Path) -> None:

@@ -110,7 +110,7 @@ class Stream:
         self.client, self.name = client, ""
         self.blocked_since_s = None
         self._commands, self._replies, self._signal = deque(), deque(), Signal()
-        self._is_closed = False
+        self._is_closed = self.is_inherited = False
         client.require_life()
         if not client.node.reaches(node):
             _repeat_syn(client.node, node, is_hurried)
@@ -175,7 +175,8 @@ class Stream:
 
     def close_by_server(self):
         self._forget()
-        self._back.send(self._wake_client, setattr, self, "_is_closed", True)
+        if not self.is_inherited:
+            self._back.send(self._wake_client, setattr, self, "_is_closed", True)
 
     def close(self):
         self._is_closed = True

@@ -32,6 +32,7 @@ class Setup:
         quorum: 0 for the majority.
         round_trip_s: between two nodes.
         has_tls: a new connection takes one more round trip.
+        forks: servers may have a child. Guards then poll for late replies, which is slow to play.
     """
 
     size: int = 3
@@ -48,6 +49,7 @@ class Setup:
     down_after_s: float = DOWN_AFTER_S
     round_trip_s: float = 0
     has_tls: bool = False
+    forks: bool = False
 
     @property
     def sentinel_count(self):

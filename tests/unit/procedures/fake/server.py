@@ -177,6 +177,8 @@ class Server:
         if words[0] == "AUTH":
             self.log_in(client, *["default", *words[1:]][-2:])
             return "OK"
+        if words == ["HELLO"]:  # so guards do not inquire about connections: the fake never forks
+            raise Refused("ERR unknown command 'HELLO'")
         if client.user is None:
             raise Refused("NOAUTH Authentication required.")
         if not self.users[client.user].may(*words):

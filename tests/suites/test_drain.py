@@ -1,0 +1,151 @@
+"""Behind the proxy, a planned change only delays short requests, and a rewrite slows no change."""
+
+import os
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from itertools import product
+from pathlib import Path
+from signal import SIGKILL
+
+import pytest
+import redis
+
+from redis_ha.cluster.changing import handover, switchover, wait
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.guard import drain
+from redis_ha.guard.heir import YOUNG_S
+from redis_ha.guard.server import has_child
+from redis_ha.nodes.environment import Environment
+from redis_ha.wait import now_s, pause_until, wait_until
+from tests.servers import SERVERS
+from tests.suites.conftest import SUMMARY
+from tests.suites.support import short_requests
+from tests.suites.support.applications import ACCESS, PROXY_NODE
+from tests.suites.support.local_set import LocalSet, started
+from tests.suites.support.proxy_writers import Connection
+
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
+
+NETWORK = 118
+SETS = list(product((SERVERS[0], SERVERS[-1]), ACCESS))
+REWRITE_S, KEYS = 6, 100
+
+
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory) -> Path:
+    return short_requests.install(tmp_path_factory.mktemp("requests"))
+
+
+@pytest.fixture(scope="module", params=SETS, ids=lambda one: f"{one[0].name}-{one[1]}")
+def nodes(request, tmp_path_factory) -> Iterator[LocalSet]:
+    server, access = request.param
+    server.provide()
+    inventory = tmp_path_factory.mktemp("drain") / "drain.toml"
+    with started(inventory, NETWORK, PROXY_NODE + ACCESS[access], server.variables) as nodes:
+        yield nodes
+
+
+@pytest.fixture
+def limit(nodes, request, time_limit):
+    """Return a function that reports a time and checks it. With TLS, it allows a second more."""
+
+    def check(seconds: float, limit_s: float) -> None:
+        request.config.stash.setdefault(SUMMARY, []).append(f"{request.node.name}: {seconds:.2f} s")
+        time_limit(seconds, limit_s + nodes.environment.tls.is_used)
+
+    return check
+
+
+def through_proxy(environment: Environment) -> closing[Connection]:
+    return closing(Connection((environment.node("web1").address, 6379), environment.secrets.redis))
+
+
+def write(environment: Environment) -> None:
+    def attempt() -> bool:
+        with suppress(OSError), through_proxy(environment) as client:
+            return bool(client.send("INCR", "writes"))
+        return False
+
+    wait_until(attempt, what="a write through the proxy", timeout_s=30, interval_s=0.01)
+
+
+@contextmanager
+def rewriting(environment: Environment) -> Iterator[None]:
+    """Begin the block just after all servers have forked, and wait for the children after it."""
+
+    def have_finished() -> bool:
+        servers = wait.wait_healthy(environment)
+        return not any(has_child(one.info) for one in (*servers.masters, *servers.replicas))
+
+    with through_proxy(environment) as client:
+        for number in range(KEYS):
+            client.send("SET", f"key{number}", "value")
+    pause_until(now_s() + YOUNG_S + 1)
+    for node in environment.redis_nodes:
+        with redis_client(environment, node) as client:
+            client.config_set("rdb-key-save-delay", REWRITE_S * 1_000_000 // KEYS)
+            client.bgrewriteaof()
+            client.config_set("rdb-key-save-delay", 0)
+    yield
+    wait_until(have_finished, what="the rewrites end", timeout_s=60)
+
+
+def test_short_requests_see_only_a_delay(nodes, programs, rounds, limit):
+    with short_requests.running(programs, nodes.environment) as requests:
+        for _ in range(rounds):
+            assert switchover.switch_over(nodes.environment).timing.by_handover
+            requests.wait_for_more()
+        nodes.run("restart", "--rolling")
+    assert requests.errors == []
+    limit(requests.longest_s, 0.7)
+
+
+@pytest.mark.parametrize("command", ["INCR writes", "BLPOP nothing 0"])
+def test_long_lived_connection_is_closed_without_an_error_reply(nodes, command):
+    def repeat(client: Connection) -> None:
+        while True:
+            client.send(*command.split())
+
+    with ThreadPoolExecutor() as pool, through_proxy(nodes.environment) as client:
+        work = pool.submit(repeat, client)
+        nodes.run("switchover")
+        assert isinstance(work.exception(30), ConnectionError)
+
+
+def test_application_cannot_send_the_messages(nodes):
+    with through_proxy(nodes.environment) as client, pytest.raises(OSError, match="NOPERM"):
+        client.send("PUBLISH", drain.CHANNEL + client.server, drain.HOLD)
+
+
+def test_rewrite_does_not_slow_a_planned_handover(nodes, programs, limit):
+    environment = nodes.environment
+    before = wait.wait_healthy(environment)
+    with short_requests.running(programs, environment) as requests, rewriting(environment):
+        result = handover.request(environment.node(before.master), before.replicas[0].address)
+    assert requests.errors == []
+    limit(requests.longest_s, 1)
+    limit(requests.longest_s - result.held_s, 0.3)
+
+
+def test_rewrite_does_not_slow_the_handover_after_a_crash(nodes, limit):
+    environment = nodes.environment
+    master = wait.wait_healthy(environment).masters[0]
+    with rewriting(environment):
+        start_s = now_s()
+        os.kill(master.info["process_id"], SIGKILL)  # its child lives on
+        write(environment)
+        pause_s = now_s() - start_s
+        nodes.run("up")
+    limit(pause_s, 1)
+
+
+def test_switchover_during_a_rewrite_leaves_no_direct_client_hanging(nodes):
+    environment = nodes.environment
+    master = environment.node(wait.wait_healthy(environment).master)
+    with redis_client(environment, master, name=None) as client:
+        connection = client.connection_pool.get_connection()
+        with rewriting(environment):
+            switchover.switch_over(environment)
+            with pytest.raises(redis.ConnectionError):
+                connection.can_read(timeout=0.1)
