@@ -97,5 +97,6 @@ def _masked(output: str, command: str) -> str:
 
 
 def _cut(text: str, length: int) -> str:
-    line = printable(text)
-    return line if len(line) <= length else f"{line[: length - 3]}..."
+    """Return one line. A long one loses its middle, because the fix comes last."""
+    line, half = printable(text), length // 2 - 3
+    return line if len(line) <= length else f"{line[:half]} ... {line[-half:]}"

@@ -15,7 +15,7 @@ from redis_ha.verdict.model import Verdict
 STARTING_S = 15
 """A server with less uptime suggests a rolling restart, as in the rule `redis_ha:planned`."""
 ROLLOUT_S = 900
-"""For this long after a start, a full sync or a difference in versions is part of a rollout."""
+"""For this long after a start, loading, a full sync and mixed versions are part of a rollout."""
 SEE_STATUS = f"`{CMD} status` shows the cause and the fix"
 RETRY_BACKUP = f"`{CMD} backup` tries again"
 FIXES = {
@@ -84,13 +84,11 @@ def _is_rolling(finding: Diagnosis, snapshot: Snapshot) -> bool:
     """Return True if a recent start of a server may explain a finding."""
     uptimes_s = uptimes(snapshot)
     restarted = (node for node in snapshot.nodes if uptimes_s.get(node.name, ROLLOUT_S) < ROLLOUT_S)
-    return (
-        any(uptime_s < STARTING_S for uptime_s in uptimes_s.values())
-        or any(node.info.get("loading") for node in snapshot.nodes)
-        or any(
-            finding.kind == Kind.VERSION_DIFFERS or (finding.kind == Kind.LINK and node.is_syncing)
-            for node in restarted
-        )
+    return any(uptime_s < STARTING_S for uptime_s in uptimes_s.values()) or any(
+        node.info.get("loading")
+        or (finding.kind == Kind.LINK and node.is_syncing)
+        or finding.kind == Kind.VERSION_DIFFERS
+        for node in restarted
     )
 
 

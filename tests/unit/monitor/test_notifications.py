@@ -106,3 +106,7 @@ def test_long_queue_is_sent_in_messages_that_a_chat_accepts(post):
     command = '[ "${#1}" -le 2000 ]'
     logs = [post(command, *(letter * 5000 for letter in "abcd")), post(command), post(command)]
     assert [log[:4] for log in logs] == ["sent", "sent", ""]
+
+
+def test_long_line_keeps_its_fix(post):
+    assert post("grep -q 'the fix'", f"{'problem ' * 200}; the fix").startswith("sent")

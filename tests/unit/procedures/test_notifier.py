@@ -68,6 +68,13 @@ def test_restart_loop_does_not_pass_for_planned_work(fake, watch):
     assert lines == ["PROBLEM: redis3 keeps restarting"]
 
 
+@pytest.mark.parametrize(("uptime_s", "count"), [(100, 0), (1000, 1)])
+def test_loading_is_planned_only_after_a_start(fake, watch, uptime_s, count):
+    info = fake.redis("redis3").info
+    fake.redis("redis3").info = lambda: info() | {"loading": 1, "uptime_in_seconds": uptime_s}
+    assert ["redis3 is loading" in line for line in watch(40)] == [True] * count
+
+
 def test_blind_monitor_says_so_and_resolves_nothing(fake, watch):
     fake.machine("redis3").stop("guard")
     assert watch(40) == ["PROBLEM: redis3: guard is not connected to its Redis"]
