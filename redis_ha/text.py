@@ -156,8 +156,13 @@ def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
     return (item for item in items if item["loc"] not in outer)
 
 
+SECRET_KEYS = {"notify"}
+"""An error does not quote the values of these keys."""
+
+
 def _message(item: dict[str, Any]) -> str:
     if item["type"] in ("missing", "missing_argument"):
         return REQUIRED
     message = item["msg"].removeprefix("Value error, ")
-    return f"{message[0].lower()}{message[1:]}, not `{shorten(str(item['input']))}`"
+    value = f", not `{shorten(str(item['input']))}`" if SECRET_KEYS.isdisjoint(item["loc"]) else ""
+    return f"{message[0].lower()}{message[1:]}{value}"
