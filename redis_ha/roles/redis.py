@@ -148,7 +148,8 @@ class Redis:
     """Names for groups of keys in the table of `./inv memory`, such as `pages = 3/*`."""
     directives: Directives = Field(default_factory=dict)
     """More directives for redis.conf, such as `maxclients = 20000`."""
-    product: Literal["redis", "valkey"] | None = None
+    # It stays out of the records: earlier releases would reject them, and the machines show it.
+    product: Literal["redis", "valkey"] | None = Field(default=None, exclude=True)
     """The server that `up` installs on new machines. Without the key it is Redis, unless an
     Enterprise Linux has only Valkey. Local nodes ignore it."""
 

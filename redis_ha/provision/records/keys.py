@@ -122,7 +122,7 @@ RULES: Mapping[str, Rule] = {
     "redis.restart_grace_s": SHOWN,
     "redis.purposes": SHOWN,
     "redis.directives": Rule(_when_lowered(_durability), record=_without_passwords),
-    "redis.product": SHOWN,
+    "redis.product": Rule(record=None),
     "sentinel.master_name": SHOWN,
     "sentinel.handover": SHOWN,
     "sentinel.notification_script": PATH,
