@@ -29,10 +29,10 @@ from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
 from redis_ha.providers.routes import NO_FORWARDING
 from redis_ha.providers.ssh_login import Stream, connection_errors
-from redis_ha.providers.ssh_transport import LASTING, WatchedTransport
+from redis_ha.providers.ssh_transport import LASTING
 from redis_ha.roles.process import Processes
 from redis_ha.text import endpoint, last_line
-from redis_ha.wait import poll, wait_until
+from redis_ha.wait import wait_until
 
 UPLOAD_TIMEOUT_S = 60
 """The longest time for which a node may accept no data of an upload."""
@@ -42,8 +42,6 @@ TUNNEL_TIMEOUT_S = 60
 """A tunnel needs a login of its own, which takes more than 10 s on a busy emulated machine."""
 END_S = 5
 """The timeout of the command that terminates another one."""
-CLOSE_S = 0.1
-"""Paramiko closes a broken connection a moment after its commands."""
 ANY_PORT = (0, 0)
 """Two more attempts with a free port: another program may take it before the tunnel does."""
 TUNNEL_READY = "redis-ha: the tunnel is ready"
@@ -232,11 +230,11 @@ class SshNode(Node):
             except Failure:
                 raise self._refusal() from None
             except ThreadException as error:  # the password of sudo was being sent
-                if not _has_closed(transport):
+                if not transport.has_closed():
                     raise
                 raise self._loss(argv) from error
         # A command that was killed by a signal has no exit status either.
-        if result.exited < 0 and _has_closed(transport):
+        if result.exited < 0 and transport.has_closed():
             raise self._loss(argv)
         outputs = decode(result.stdout), _decode(result.stderr)
         return self._result(command.argv, result.exited, *outputs)
@@ -348,7 +346,7 @@ class SshNode(Node):
     def read(self, *paths: str) -> dict[str, str | None]:
         # One command for all files: on an emulated machine each `sudo` takes a second.
         tar_command = Command(("tar", "-chPf", "-", "--no-recursion", *paths), sudo=True)
-        result = self._execute(tar_command, str)
+        result = self._session.repeating(partial(self._execute, tar_command, str))
         files = untar(result.stdout.encode(BYTES))
         texts = {name: content.decode(errors="replace") for name, content in files.items()}
         errors = result.stderr.replace("\\:", ":")  # tar escapes the colons of an IPv6 address
@@ -504,10 +502,6 @@ class SshNode(Node):
     def close(self) -> None:
         self._fabric.value = None
         self._session.close()
-
-
-def _has_closed(transport: WatchedTransport) -> bool:
-    return poll(lambda: not transport.is_active(), timeout_s=CLOSE_S)
 
 
 def _send(content: Input, stream: Stream) -> None:

@@ -11,6 +11,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, cached_property
 from logging import NullHandler, getLogger
 from threading import BoundedSemaphore, Thread
+from typing import TypeVar
 
 from paramiko import AuthenticationException, ChannelException, SSHException, Transport
 from paramiko.channel import Channel
@@ -64,6 +65,7 @@ class SilentPort(Exception):
     """The login works, but a connection from the machine to a port gets no answer."""
 
 
+Reply = TypeVar("Reply")
 Stream = Channel
 """The standard streams of a running command."""
 
@@ -107,6 +109,20 @@ class Session:
             )
         except TimeoutError:
             raise SilentPort from None
+
+    def repeating(self, request: Callable[[], Reply]) -> Reply:
+        """Make a request that changes nothing, and again if it finds its connection closed.
+
+        Otherwise a working machine would pass for a lost one.
+        """
+        before = self._transport
+        was_open = before and before.is_active()
+        try:
+            return request()
+        except Unreachable:
+            if not (before and was_open and before.has_closed()) or before.is_dead:
+                raise
+        return request()
 
     @property
     def is_limited(self) -> bool:
@@ -262,6 +278,10 @@ def connect_through(name: str, ssh: Ssh, address: str, port: int) -> socket.sock
         ConnectionRefusedError: nothing listens on the port.
         TimeoutError: the port does not answer.
     """
+    return session(ssh).repeating(lambda: _connect_through(name, ssh, address, port))
+
+
+def _connect_through(name: str, ssh: Ssh, address: str, port: int) -> socket.socket | None:
     failure: OSError
     with connection_errors(name, ssh):
         try:

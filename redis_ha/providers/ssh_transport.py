@@ -64,6 +64,10 @@ class WatchedTransport(Transport):
         Thread(target=self._ping, daemon=True).start()
         Thread(target=self._close_if_silent, args=(place,), daemon=True).start()
 
+    def has_closed(self) -> bool:
+        """Return True if the connection has ended. Paramiko ends its calls a moment earlier."""
+        return poll(lambda: not self.is_active(), timeout_s=0.1)
+
     def _next_interval(self) -> bool:
         self.join(PING_S)
         return self.is_active()

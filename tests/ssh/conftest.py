@@ -112,12 +112,15 @@ class Machine:
         _wait(lambda: subprocess.run(add, cwd=self.home, check=False).returncode == 0, "ssh-agent")
         return path
 
-    @contextmanager
-    def silenced(self, node):
-        """Freeze the process of this server that has a node's current connection."""
+    def process_of(self, node):
+        """Return the process of this server that has a node's current connection."""
         with node._session.transport().open_session() as channel:
             channel.exec_command("echo $PPID")
-            pid = int(channel.makefile().read())
+            return int(channel.makefile().read())
+
+    @contextmanager
+    def silenced(self, node):
+        pid = self.process_of(node)
         os.kill(pid, signal.SIGSTOP)
         try:
             yield

@@ -43,6 +43,21 @@ def test_dead_connection_ends_every_call(machine, short_timers, has_jump_host):
     assert node.run("true").ok
 
 
+def test_only_a_read_is_repeated_on_a_new_connection(machine):
+    machine.start()
+    node, trap, file = machine.node(), machine.home / "trap", f"{machine.home}/group"
+    node.run("true", sudo=True)
+    machine.sudo(
+        f'if [ -e {trap} ]; then pid=$(cat {trap}); rm {trap}; kill -9 $pid; fi; shift; exec "$@"'
+    )
+    trap.write_text(str(machine.process_of(node)))
+    assert node.read(file)[file]
+    assert not trap.exists()
+    trap.write_text(str(machine.process_of(node)))
+    with pytest.raises(Unreachable):
+        node.run("true", sudo=True)
+
+
 def test_quiet_command_is_not_dead(machine, short_timers):
     machine.start()
     assert machine.node().run("sleep", "3").ok
