@@ -144,6 +144,13 @@ class WatchedTransport(Transport):
                 raise TimeoutError("timed out") from None
             raise SSHException("the connection was lost") from None
 
+    def _send_user_message(self, data: Message) -> None:
+        """End a broken connection. Paramiko would raise anywhere, even in `Channel.close`."""
+        try:
+            super()._send_user_message(data)  # type: ignore[misc]
+        except EOFError:
+            self.packetizer.close()
+
     def _next_channel(self) -> int:
         number: int = super()._next_channel()  # type: ignore[misc]
         self._opening.number = number

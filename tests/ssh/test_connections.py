@@ -58,6 +58,19 @@ def test_only_a_read_is_repeated_on_a_new_connection(machine):
         node.run("true", sudo=True)
 
 
+def test_connection_that_breaks_during_an_upload_is_unreachable(machine):
+    machine.start()
+    node = machine.node()
+
+    def upload(stream):
+        with machine.silenced(node):  # so that the writer notices it before the reader
+            node._session.transport().sock.shutdown(socket.SHUT_WR)
+            stream.write(b"data")
+
+    with pytest.raises(Unreachable, match="lost during an upload"):
+        node.feed(upload, "cat")
+
+
 def test_quiet_command_is_not_dead(machine, short_timers):
     machine.start()
     assert machine.node().run("sleep", "3").ok

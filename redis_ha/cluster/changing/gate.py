@@ -200,7 +200,8 @@ def _save(environment: Environment, server: Server, steps: Steps, log: Log) -> l
     try:
         saved = persist.persist(environment, server, log)
     except RedisHaError as error:
-        if not steps.may_lose_settings or isinstance(error, CheckFailed | NoAnswer):
+        is_cut_off = isinstance(error, Unreachable) and lease.was_lost(server.node.address)
+        if is_cut_off or not steps.may_lose_settings or isinstance(error, CheckFailed | NoAnswer):
             raise
         log(f"{error}; {persist.NOT_SAVED}")
         saved = []

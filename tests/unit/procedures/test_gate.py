@@ -10,7 +10,7 @@ from redis_ha.cluster.changing import data_files, gate, reachable, restart
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.reading import patience, query
-from redis_ha.errors import CheckFailed, TimedOut, Unreachable, Unwritable
+from redis_ha.errors import CheckFailed, RedisHaError, TimedOut, Unreachable, Unwritable
 from redis_ha.nodes import lease
 from redis_ha.operations import lifecycle, maintenance
 from tests.unit.procedures import sets
@@ -139,6 +139,17 @@ def test_lost_connection_does_not_skip_the_save(fake, monkeypatch):
             map(Stop, fake.environment.server_nodes),
             pytest.fail,
         )
+
+
+def test_down_does_not_take_a_lost_connection_for_a_refused_save(fake, monkeypatch):
+    def cut_off(*_):
+        raise Unreachable("no SSH")
+
+    monkeypatch.setattr(gate.persist, "persist", cut_off)
+    monkeypatch.setattr(lease, "was_lost", bool)
+    with pytest.raises(RedisHaError, match="no SSH"):
+        lifecycle.down(fake.environment)
+    assert running(fake) == [*NODES]
 
 
 def test_lost_machine_and_stopped_server_cost_no_wait(fake):
