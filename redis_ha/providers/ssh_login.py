@@ -349,6 +349,8 @@ def connection_errors(name: str, ssh: Ssh) -> Iterator[None]:
 
 
 def _cause(error: Exception) -> str:
+    if isinstance(error, EOFError):
+        return "the connection was lost"
     return getattr(error, "strerror", None) or str(error) or type(error).__name__
 
 
