@@ -16,6 +16,9 @@ from redis_ha.nodes import Node, identity
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import is_own
 
+CHOSEN = "handover"
+"""This file in the state folder says that the first installation has begun with the hand-over."""
+
 
 def is_configured(guard_config: str | None) -> bool:
     """Return True if the configuration file of a guard turns the hand-over on."""
@@ -33,16 +36,35 @@ def assume(topology: Inventory, folder: Path) -> Inventory:
     if topology.sentinel.handover is not None:
         return topology
     is_new = is_own(topology) and not (folder / secrets.FILE).exists()
-    return with_value(topology, is_on=_applied(folder, default=is_new))
+    return with_value(
+        topology, is_on=_applied(folder, default=is_new or _is_chosen(topology, folder))
+    )
 
 
 def read(topology: Inventory, folder: Path, redis_nodes: Iterable[Node]) -> bool:
     """Ask the nodes for the value of the missing key."""
     results = run_each(redis_nodes, identity.read).values()
     nodes = [result for result in results if isinstance(result, identity.Ownership)]
-    if any(node.has_servers or node.configs.get(guard.NAME) for node in nodes):
-        return any(is_configured(node.configs.get(guard.NAME)) for node in nodes)
+    if guards := [config for node in nodes if (config := node.configs.get(guard.NAME))]:
+        return any(map(is_configured, guards))
+    if any(node.has_servers for node in nodes):
+        return _is_chosen(topology, folder)
     return _applied(folder, default=is_own(topology))
+
+
+def remember(topology: Inventory, folder: Path) -> None:
+    """Save the choice of a first installation, before it writes the servers' files.
+
+    After an interruption, servers without guards would look like those of an early release.
+    """
+    if not topology.sentinel.handover:
+        (folder / CHOSEN).unlink(missing_ok=True)
+    elif not (folder / state.APPLIED).exists():
+        state.write_private(folder / CHOSEN, "")
+
+
+def _is_chosen(topology: Inventory, folder: Path) -> bool:
+    return is_own(topology) and (folder / CHOSEN).exists() and not (folder / state.APPLIED).exists()
 
 
 def _applied(folder: Path, *, default: bool) -> bool:

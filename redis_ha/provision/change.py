@@ -10,7 +10,7 @@ from redis_ha.cluster.judging import health, spare
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, handover_switch
 from redis_ha.provision import (
     application_servers,
     buffers,
@@ -93,6 +93,7 @@ def make_change(run: ScriptRun, change: CheckedChange, *, admits: bool = True) -
 @skipped_in_check
 def _record_start(run: ScriptRun, change: CheckedChange) -> None:
     if run.has_servers:
+        handover_switch.remember(run.environment.topology, run.environment.folder)
         application_servers.record_behind(run.environment)
         records.begin(run.environment)
         records.begin_templates(run.environment, chain(*change.files.values()))
