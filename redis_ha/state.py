@@ -7,13 +7,16 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import chain
 from pathlib import Path
 from stat import S_IMODE
 from zlib import crc32
 
+from redis_ha import places
 from redis_ha.errors import RedisHaError, Unwritable
-from redis_ha.places import CMD, PROJECT, WORKSPACE, hide_from_git
+from redis_ha.places import CMD, PROJECT, hide_from_git
 
+WORKSPACE = places.WORKSPACE
 STATE = WORKSPACE / ".state"
 PRIVATE = 0o700
 LOCK = "lock"
@@ -21,6 +24,13 @@ READ_ONLY = (errno.EACCES, errno.EROFS)
 SAMPLES = PROJECT / "inventories"
 OWNER = "inventory"
 """The file with the path of the inventory that owns a folder."""
+OWNER_PROJECT = "project"
+"""The file beside it with the project's path at that time. An inventory moves with its project."""
+HOME = ".home"
+"""The file in the folder of an environment with the project that owns its machines."""
+NUMBERED = ("compose.json", "machines.json", "supervisord.conf")
+NUMBER = re.compile(r'(?:"(?:name|prefix)": "redis-ha-[^"]+-|unix://.+/)([0-9a-f]{8})(?:"|\.sock)')
+"""How these files name a Compose project, virtual machines or a socket by a `fingerprint`."""
 APPLIED = "applied.json"
 """The file in the folder of an environment with the inventory that was applied last."""
 INSTANCE = "instance"
@@ -58,11 +68,67 @@ def claimed(inventory: str, file: Path) -> str:
     second = f"{inventory}-{crc32(str(path).encode()):08x}"
     if (STATE / second / PROVIDER).exists():
         return second
-    with suppress(FileNotFoundError):
-        owner = Path((STATE / inventory / OWNER).read_text(encoding="utf-8"))
-        if owner != path and (owner.exists() or _is_sample(owner)):
-            return second
-    return inventory
+    for record in sorted(STATE.glob(f"{inventory}-{'[0-9a-f]' * 8}/{PROVIDER}")):
+        if _owner(record.parent.name) == path:  # a second file, in a project that has moved
+            return record.parent.name
+    owner = _owner(inventory)
+    if not owner or path in (owner, _recorded(inventory, OWNER)):
+        return inventory
+    return second if owner.exists() or _is_sample(owner) else inventory
+
+
+def _recorded(inventory: str, name: str) -> Path | None:
+    try:
+        return Path((STATE / inventory / name).read_text(encoding="utf-8"))
+    except FileNotFoundError:
+        return None
+
+
+def _owner(inventory: str) -> Path | None:
+    """Return the present path of the inventory that owns a state folder."""
+    owner = _recorded(inventory, OWNER)
+    if owner and owner.is_relative_to(project := project_of(inventory)):
+        return WORKSPACE / owner.relative_to(project)
+    return owner
+
+
+def project_of(inventory: str) -> Path:
+    """Return the project in which a state folder was last used.
+
+    Releases up to 0.9.0 did not record it, so it is sought among the folders above the inventory.
+    """
+    if project := _recorded(inventory, OWNER_PROJECT):
+        return project
+    owner = _recorded(inventory, OWNER)
+    numbers = {*map(number_in_use, (STATE / inventory).glob("*/"))}
+    if not owner or fingerprint(inventory) in numbers:
+        return WORKSPACE
+    parents = owner.parents[::-1]
+    by_number = (path for path in parents if fingerprint(inventory, project=path) in numbers)
+    by_files = (path for path in parents if _was_project(path, inventory, owner))
+    return next(chain(by_number, by_files), WORKSPACE)
+
+
+def _was_project(path: Path, inventory: str, owner: Path) -> bool:
+    """Return True if a folder has the original of a state, or is gone and has left us its files."""
+    if path == WORKSPACE:
+        return True
+    for name, length in (("identity", 32), ("secrets.json", None)):  # an identity keeps its start
+        for file in (STATE / inventory).glob(f"*/{name}"):
+            with suppress(OSError):
+                original = path / ".state" / file.relative_to(STATE)
+                if original.read_bytes()[:length] == file.read_bytes()[:length]:
+                    return True
+    return not os.access(path, os.F_OK) and (WORKSPACE / owner.relative_to(path)).exists()
+
+
+def number_in_use(environment: Path) -> int | None:
+    """Return the `fingerprint` with which the nodes of an environment's folder were created."""
+    for name in NUMBERED:
+        with suppress(OSError):
+            if match := NUMBER.search((environment / name).read_text(encoding="utf-8")):
+                return int(match[1], 16)
+    return None
 
 
 def _state_path(file: Path) -> Path:
@@ -83,11 +149,7 @@ def _is_sample(path: Path) -> bool:
 def abandoned(file: Path) -> list[Path]:
     """Return the inventories that were removed from this file's folder but still have nodes."""
     path = _state_path(file)
-    owners = [
-        Path((record.parent / OWNER).read_text(encoding="utf-8"))
-        for record in STATE.glob(f"*/{PROVIDER}")
-        if (record.parent / OWNER).exists()
-    ]
+    owners = filter(None, (_owner(record.parent.name) for record in STATE.glob(f"*/{PROVIDER}")))
     return sorted(
         owner
         for owner in owners
@@ -96,16 +158,16 @@ def abandoned(file: Path) -> list[Path]:
 
 
 def claim(inventory: str, file: Path) -> None:
-    """Save the inventory that owns a state folder."""
-    owner, path = STATE / inventory / OWNER, str(_state_path(file))
-    is_new = not owner.exists() or owner.read_text(encoding="utf-8") != path
-    if is_new and os.access(owner.parent, os.W_OK):  # not in a read-only workspace
-        write_private(owner, path)
+    """Save the inventory that owns a state folder, and the project that it is in."""
+    if os.access(STATE / inventory, os.W_OK):  # not in a read-only workspace
+        for name, path in ((OWNER, _state_path(file)), (OWNER_PROJECT, WORKSPACE)):
+            if _recorded(inventory, name) != path:
+                write_private(STATE / inventory / name, str(path))
 
 
-def fingerprint(*parts: str) -> int:
-    """Return a stable hash of this workspace and `parts`."""
-    return crc32("\0".join((str(WORKSPACE), *parts)).encode())
+def fingerprint(*parts: str, project: Path | None = None) -> int:
+    """Return a stable hash of `parts` and a project's path, by default this workspace."""
+    return crc32("\0".join((str(project or WORKSPACE), *parts)).encode())
 
 
 def write_private(path: Path, text: str, mode: int = 0o600, *, is_durable: bool = False) -> None:
@@ -195,5 +257,6 @@ def forget(inventory: str, provider: str) -> None:
     if last_used(inventory) == provider:
         (parent / PROVIDER).unlink()
     # `status` creates folders as well, which have only these files.
-    if not [path for path in parent.glob("*/*") if path.name not in (LOCK, INSTANCE)]:
+    if not [path for path in parent.glob("*/*") if path.name not in (LOCK, INSTANCE, HOME)]:
         (parent / OWNER).unlink(missing_ok=True)
+        (parent / OWNER_PROJECT).unlink(missing_ok=True)

@@ -91,7 +91,7 @@ def folders() -> tuple[Path, ...]:
 PLAIN = re.compile(r"[A-Za-z0-9/._-]+")
 
 
-def _of_redis(text: object) -> str:
+def redis_word(text: object) -> str:
     """Return a word for redis.conf, in quotes if necessary."""
     word = str(text)
     return word if PLAIN.fullmatch(word) else '"' + re.sub(r'(["\\])', r"\\\1", word) + '"'
@@ -145,7 +145,7 @@ def _environment(folders: tuple[Path, ...]) -> Environment:
         autoescape=False,  # noqa: S701 - configuration files, not HTML
     )
     environment.filters |= {
-        "word": _of_redis,
+        "word": redis_word,
         "supervised": _of_supervisord,
         "command": _of_protocol,
         "bracketed": bracketed,

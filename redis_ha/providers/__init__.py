@@ -147,6 +147,10 @@ class Provider(Protocol):
         """Log in to the nodes ahead of the work, if that may ask for passwords."""
         return
 
+    def relocation_note(self) -> str:
+        """Return what is left to do after the project was moved or copied; usually nothing."""
+        return ""
+
     def check(self) -> None:
         """Refuse an inventory that `up` could not start; change nothing.
 

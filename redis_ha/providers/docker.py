@@ -32,12 +32,13 @@ from redis_ha.providers import (
     change_of,
     docker_engine,
     no_log,
+    relocation,
     ssh_keys,
     subnet_of,
     with_applied_roles,
 )
 from redis_ha.providers.docker_engine import BASE_SYSTEM, WITHOUT_DOCKER
-from redis_ha.templates import PROJECT
+from redis_ha.providers.relocation import COMPOSE, SERVICE
 
 if TYPE_CHECKING:
     from docker import DockerClient
@@ -58,7 +59,6 @@ def existing_containers(machines: Mapping[str, Machine], names: Sequence[str]) -
     return [machines[name] for name in names]
 
 
-SERVICE = PROJECT / "docker" / "compose.yaml"
 SERVICE_LABEL = "com.docker.compose.service"
 USER, USER_ID = "ops", 1000
 BOOT_S = 60
@@ -85,8 +85,8 @@ class DockerProvider(Provider):
     def __init__(self, topology: inventory.Inventory) -> None:
         self._topology = topology
         self._folder = state.folder(topology.name, self.name)
-        self._compose = self._folder / "compose.json"
-        number = state.fingerprint(topology.name)
+        self._compose = self._folder / COMPOSE
+        number = relocation.number_of(topology.name, self.name)
         self._subnet = subnet_of(topology.table(Docker).subnet, number, topology.highest_host)
         self._project = f"redis-ha-{topology.name}-{number:08x}"
 

@@ -38,9 +38,11 @@ from redis_ha.providers import (
     Restarts,
     change_of,
     local_daemon,
+    local_paths,
     no_log,
     with_applied_roles,
 )
+from redis_ha.providers.local_daemon import DELETED
 from redis_ha.providers.supervisor import (
     ALIVE_STATES,
     ProcessPaths,
@@ -165,8 +167,9 @@ def _bundled_server() -> Path | None:
 RENAMED = ".renamed"
 """The suffix of a node's folder during a rename."""
 KILLED_S = 10
-DELETED = " (deleted)"
-"""Linux appends this to the path of a running program that was replaced."""
+PORT_KEYS = {"redis": "`redis.port`", SENTINEL: "`nodes.sentinels`"}
+UNUSED_ADDRESS = "127.255.255.254"
+"""If a port is taken here too, its program listens on all addresses."""
 SHARED = Path("/tmp")  # noqa: S108 - the owner and mode of the folder in it are checked
 
 
@@ -206,7 +209,7 @@ class LocalProvider(Provider):
         self._address_file = self._folder / "addresses.json"
         self._server_record = self._folder / SERVER_RECORD
         daemon = local_daemon.find(self._config)
-        self._socket = daemon.socket if daemon else _new_socket(topology.name)
+        self._socket = daemon.socket if daemon else _new_socket(topology.name, self._folder)
         self._owner = local_daemon.Owner.of(self._config)
         self._supervisor = Supervisor(self._socket)
 
@@ -246,8 +249,48 @@ class LocalProvider(Provider):
                 fix=f"restart them with `{CMD} down` and `{CMD} up`, which keeps their data",
             )
 
+    def _detached_daemons(self) -> list[local_daemon.Whereabouts]:
+        """Return each supervisord that was running when this folder was moved or deleted."""
+        return [
+            daemon
+            for daemon in local_daemon.all_running()
+            if daemon.folder == self._folder.resolve()
+            and (daemon.is_deleted or daemon.started_in != self._folder)
+        ]
+
+    def relocation_note(self) -> str:
+        if not (former := local_paths.former_folder(self._folder)):
+            return ""
+        action = "restarts" if self._detached_daemons() else "starts"
+        return f"the nodes last started in {former}; `{CMD} up` {action} them in this folder"
+
+    def _require_no_twins(self) -> None:
+        """Refuse to start while the same nodes run with data that are not in this folder."""
+        here, former = self._folder.resolve(), local_paths.former_folder(self._folder)
+        for daemon in local_daemon.all_running():
+            if daemon.folder == here and daemon.is_deleted:
+                raise ProviderError(
+                    f"{self._folder} was deleted while its nodes were running",
+                    fix=f"`{CMD} down` stops them and discards the data in their memory; then "
+                    f"repeat `{CMD} up`",
+                )
+            if daemon.folder != here and daemon.started_in == former and self._overlaps(daemon):
+                fix = "run `down` in that project first"
+                if daemon.is_deleted:
+                    fix = f"that folder is deleted; `kill {daemon.pid}` ends them without saving"
+                problem = f"the nodes of the original, {daemon.folder}, run on the same addresses"
+                raise ProviderError(problem, fix=fix)
+
+    def _overlaps(self, daemon: local_daemon.Whereabouts) -> bool:
+        """Return False if the nodes of another supervisord are known to have other addresses."""
+        with suppress(OSError, ValueError):
+            addresses = json.loads((daemon.folder / self._address_file.name).read_bytes())
+            return bool({*addresses.values()} & {*self._addresses().values()})
+        return True
+
     def check(self) -> None:
         self._require_control()
+        self._require_no_twins()
         if self._topology.table(Access).allow_from:
             raise ProviderError(NO_FIREWALL)
         server, version = find_server()
@@ -259,6 +302,7 @@ class LocalProvider(Provider):
     def up(self, log: Log) -> None:
         if not self.is_up():
             self._require_control()
+            self._require_no_twins()
             self._stop_orphans(log)
         self.check()
         server, version = find_server()
@@ -272,13 +316,15 @@ class LocalProvider(Provider):
         for node in nodes:
             for folder in (layout.config, layout.data, "var/log", "tmp"):
                 (node.root / folder.lstrip("/")).mkdir(parents=True, exist_ok=True, mode=0o700)
+        if former := local_paths.former_folder(self._folder):
+            local_paths.update(self._folder, former, layout)
         remember_server(self._server_record, version)
         state.write_private(self._config, self._render(nodes))
         self._owner.chown(self._folder)
         if self.is_up():
             self._update_groups(log)
             return
-        supervisord = (sys.executable, "-P", "-m", "supervisor.supervisord")
+        supervisord = (sys.executable, "-P", "-m", local_daemon.MODULE)
         proc.run(*self._owner.command(*supervisord, "-c", str(self._config)))
         wait_until(self.is_up, what="supervisord answers", timeout_s=10)
         log(f"supervisord runs {version} ({server})")
@@ -360,7 +406,8 @@ class LocalProvider(Provider):
 
     def existing_nodes(self) -> tuple[ExistingNode, ...]:
         if not self._address_file.exists():
-            return ()
+            lost = self._addresses() if self._detached_daemons() else {}
+            return tuple(ExistingNode(*node, has_redis=False) for node in lost.items())
         addresses = json.loads(self._address_file.read_text(encoding="utf-8"))
         manifests = f"{self._topology.layout.data.lstrip('/')}/*/*.manifest"
         nodes = (
@@ -424,7 +471,7 @@ class LocalProvider(Provider):
             }
             for process in processes:
                 if process.port is not None and process.port not in own_ports:
-                    _check_port(self._address(spec), process.port)
+                    _check_port(self._address(spec), process.port, process.role)
 
     def _applied_processes(self, spec: inventory.NodeSpec) -> list[Process]:
         """Return the processes that the last `up` has given the node at this address."""
@@ -436,7 +483,10 @@ class LocalProvider(Provider):
         return [process for old in specs for process in applied.processes(old)]
 
     def _stop_orphans(self, log: Log) -> None:
-        """Stop the processes of a supervisord that was killed."""
+        """Stop the processes of a supervisord that was killed, or that has lost its files."""
+        if daemons := self._detached_daemons():
+            log("stopping the nodes, whose folder was moved or deleted")
+            _signal([daemon.pid for daemon in daemons], signal.SIGKILL)  # the servers survive that
         _signal(self._orphans(), signal.SIGTERM, signal.SIGCONT)
         remaining = poll(self._orphans, accept=lambda pids: not pids, timeout_s=STOPS_S)
         for pid in remaining:
@@ -459,7 +509,10 @@ class LocalProvider(Provider):
         except OSError:  # it has exited, or belongs to another user
             return False
         path = Path(str(program).removesuffix(DELETED))  # `/` for a process of the kernel
-        return path in self._programs and folder.is_relative_to(self._folder)
+        root = self._folder.resolve()
+        if not folder.is_relative_to(root):
+            return False
+        return path in self._programs or _is_supervised(process, folder.relative_to(root))
 
     @cached_property
     def _programs(self) -> set[Path]:
@@ -489,6 +542,18 @@ def _of_node(node: str, processes: Iterable[str]) -> set[str]:
     return {name for name in processes if name.startswith(f"{node}:")}
 
 
+def _is_supervised(process: Path, folder: Path) -> bool:
+    """Return True if supervisord has started a process, such as a script, for the node of a folder.
+
+    Args:
+        folder: its working directory, relative to the state folder.
+    """
+    with suppress(OSError, IndexError):
+        variables = os.fsdecode((process / "environ").read_bytes()).split("\0")
+        return f"SUPERVISOR_GROUP_NAME={folder.parts[0]}" in variables
+    return False
+
+
 def _commands(config: str) -> set[str]:
     return {line for line in config.splitlines() if line.startswith("command = ")}
 
@@ -500,20 +565,34 @@ def _signal(pids: Sequence[int], *signals: signal.Signals) -> None:
                 os.kill(pid, number)
 
 
-def _check_port(address: str, port: int) -> None:
+def _check_port(address: str, port: int, role: str) -> None:
+    if not (reason := _bind_error(address, port)):
+        return
+    keys = PORT_KEYS.get(role, f"the port in [{role}]")
+    if not _bind_error(UNUSED_ADDRESS, port):
+        keys += " or `local.network`"
+    fix = f"stop the program that uses it, or change {keys} in the inventory"
+    raise ProviderError(f"{address}:{port} cannot be used: {reason}", fix=fix)
+
+
+def _bind_error(address: str, port: int) -> str | None:
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind((address, port))
         except OSError as error:
-            raise ProviderError(
-                f"{address}:{port} cannot be used: {error.strerror}; stop the program that uses "
-                "it, or set [local] network in the inventory to another one"
-            ) from None
+            return error.strerror
+    return None
 
 
-def _new_socket(inventory_name: str) -> Path:
-    return _runtime_folder() / f"{state.fingerprint(inventory_name):08x}.sock"
+def _new_socket(inventory_name: str, folder: Path) -> Path:
+    """Return the socket for a folder. An earlier folder at this path may use the usual one."""
+    earlier = sorted(
+        str(daemon.pid)
+        for daemon in local_daemon.all_running()
+        if daemon.started_in == folder and (daemon.is_deleted or daemon.folder != folder.resolve())
+    )
+    return _runtime_folder() / f"{state.fingerprint(inventory_name, *earlier):08x}.sock"
 
 
 def _runtime_folder() -> Path:

@@ -2,12 +2,17 @@
 
 import os
 import re
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha import proc
 
 CONFIG = "supervisord.conf"
+MODULE = "supervisor.supervisord"
+DELETED = " (deleted)"
+"""Linux appends this to the path of a process's program or folder that no longer exists."""
 SOCKET = re.compile(r"^serverurl = unix://(.+)$", re.MULTILINE)
 """The line of supervisord.conf in which every release has recorded the socket."""
 
@@ -36,7 +41,39 @@ def find(config: Path) -> Daemon | None:
         return None
     if not socket or bytes(config) not in argv:
         return None
+    with suppress(OSError):  # that of another user is unreadable
+        if (process / "cwd").readlink() != config.parent.resolve():
+            return None
     return Daemon(pid, owner.st_uid, owner.st_gid, Path(socket[1].replace("%%", "%")))
+
+
+@dataclass(frozen=True)
+class Whereabouts:
+    """Where a supervisord runs. The kernel follows its folder through a rename or a deletion.
+
+    Args:
+        started_in: the state folder on its command line.
+        folder: the present path of that folder, or its last one if it is deleted.
+    """
+
+    pid: int
+    started_in: Path
+    folder: Path
+    is_deleted: bool
+
+
+def all_running() -> Iterator[Whereabouts]:
+    """Yield each supervisord of local nodes that this user may inspect."""
+    for process in Path("/proc").glob("[0-9]*"):
+        try:
+            argv = os.fsdecode((process / "cmdline").read_bytes()).rstrip("\0").split("\0")
+            if not (MODULE in argv and argv[-1].endswith(f"/{CONFIG}")):
+                continue
+            cwd = str((process / "cwd").readlink())
+        except OSError:  # it has exited, or belongs to another user
+            continue
+        folder = Path(cwd.removesuffix(DELETED))
+        yield Whereabouts(int(process.name), Path(argv[-1]).parent, folder, cwd.endswith(DELETED))
 
 
 @dataclass(frozen=True)

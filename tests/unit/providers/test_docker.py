@@ -61,7 +61,7 @@ def engine() -> Engine:
 
 @pytest.fixture
 def provider(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> DockerProvider:
-    monkeypatch.setattr(state, "fingerprint", lambda *_: 0x0A07)
+    monkeypatch.setattr(state, "fingerprint", lambda *_, **__: 0x0A07)
     monkeypatch.setattr(docker_engine, "list_containers", lambda _: engine.entries)
     docker_provider = DockerProvider(inventory.load("default"))
     docker_provider._client = engine

@@ -38,7 +38,7 @@ def daemon(config: Path) -> Iterator[Daemon]:
         template = "supervisor/supervisord.conf.j2"
         config.write_text(render(template, folder=config.parent, socket=socket, nodes=[]))
         command = (sys.executable, "-m", "supervisor.supervisord", "-n", "-c", config)
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        with subprocess.Popen(command, cwd=config.parent, stdout=subprocess.DEVNULL) as process:
             try:
                 wait_until(Supervisor(socket).answers, what="supervisord answers", timeout_s=60)
                 yield Daemon(process.pid, os.geteuid(), os.getegid(), socket)
@@ -71,3 +71,36 @@ def test_nodes_of_another_user_are_not_purged(
     with pytest.raises(ProviderError, match="sudo"):
         provider().down(purge=True)
     assert local_daemon.find(config) == daemon
+
+
+def test_copy_neither_starts_beside_the_original_nor_stops_it(
+    config: Path, daemon: Daemon, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(state, "STATE", shutil.copytree(state.STATE, tmp_path / "copy"))
+    with pytest.raises(ProviderError, match="the nodes of the original"):
+        provider().up(print)
+    provider().down(purge=True)
+    assert local_daemon.find(config) == daemon
+
+
+def test_daemon_belongs_to_the_moved_folder_and_not_to_a_copy_at_the_old_path(
+    daemon: Daemon, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    moved = state.STATE.rename(tmp_path / "moved")
+    shutil.copytree(moved, state.STATE)
+    provider().down(purge=True)
+    assert Supervisor(daemon.socket).answers()
+    monkeypatch.setattr(state, "STATE", moved)
+    assert "restarts them" in provider().relocation_note()
+    provider().down(purge=False)
+    assert not Supervisor(daemon.socket).answers()
+
+
+def test_only_down_stops_nodes_whose_folder_was_deleted(daemon: Daemon) -> None:
+    shutil.rmtree(state.STATE)
+    with pytest.raises(ProviderError, match="was deleted while its nodes were running"):
+        provider().up(print)
+    assert Supervisor(daemon.socket).answers()
+    assert provider().existing_nodes()
+    provider().down(purge=True)
+    assert not Supervisor(daemon.socket).answers()
