@@ -135,7 +135,7 @@ _verdicts: list[str] = []
 
 def verdict(text: str, *, good: bool) -> None:
     """Print the overall result, before the tables with the details."""
-    say(text, style="green" if good else "red")
+    OUT.print(wrapped(text, OUT, "    " if "\n" in text else ""), style="green" if good else "red")
     if OUT.is_terminal:
         _verdicts.append(text)
 
@@ -143,7 +143,7 @@ def verdict(text: str, *, good: bool) -> None:
 def error_text(message: str) -> str:
     """Return an error for stderr. In a terminal it leaves out the verdict, and may be empty."""
     if ERR.is_terminal and _verdicts and message.startswith(_verdicts[-1]):
-        message = message.removeprefix(_verdicts[-1]).lstrip("; ")
+        message = message.removeprefix(_verdicts[-1]).lstrip(";\n ")
     lines = (line if line.startswith(" ") else f"redis-ha: {line}" for line in message.splitlines())
     return "\n".join(wrapped(line, ERR) for line in lines)
 

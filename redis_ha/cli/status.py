@@ -61,7 +61,8 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
     current = read_status(environment)
     if json:
         output.print_json(current.as_json(environment))
-    else:
+    _require_existing(environment, current)
+    if not json:
         show_status(current)
     if all(master.has_error for master in current.snapshot.masters) and not existing_set(
         environment
@@ -70,6 +71,17 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
 
         move.after_status(environment)
     require_healthy(environment, current)
+
+
+def _require_existing(environment: Environment, current: EnvironmentStatus) -> None:
+    """Raise `CheckFailed` if the environment was never up, or has been purged."""
+    if existing_set(environment) or not all(node.is_down for node in current.snapshot.nodes):
+        return
+    from redis_ha.operations import lifecycle  # slow to import
+
+    if not lifecycle.exists(environment):
+        problem = f"{environment.topology.name} does not exist yet ({environment.choice.name})"
+        raise CheckFailed(problem, fix=f"`{CMD} up` creates it")
 
 
 def require_healthy(environment: Environment, current: EnvironmentStatus) -> None:
@@ -84,13 +96,17 @@ def require_healthy(environment: Environment, current: EnvironmentStatus) -> Non
             current.snapshot.stopped - unreachable and not current.found.connectivity_problem
         )
         advice = LOST_MACHINE if isinstance(environment.provider, ExistingMachines) else STOPPED
-        hint = f"; {advice}" if is_stopped else ""
-        raise CheckFailed(f"{current.verdict}{hint}")
+        hints = [advice] if is_stopped else []
+        head, *lines = current.verdict.split("\n  ")
+        if lines:
+            raise CheckFailed(head, details=[*lines, *hints])
+        raise CheckFailed(head, *hints)
 
 
 def show_status(current: EnvironmentStatus) -> None:
     """Print the verdict, whether a failover would work, all warnings, and the tables."""
     from redis_ha.backup import history
+    from redis_ha.verdict.summary import warning_lines
 
     found = current.found
     output.verdict(current.verdict, good=not current.problems)
@@ -99,8 +115,8 @@ def show_status(current: EnvironmentStatus) -> None:
         output.say(line)
     # Reading the nodes gives more detail about held files than the guards' reports.
     warnings = [one for one in found.warnings if not (current.held and one.kind == Kind.UNDO_FILES)]
-    for warning in (*warnings, *current.held):
-        output.say(str(warning))
+    for warning in (*warning_lines(warnings), *current.held):
+        output.say(warning)
     if current.chains is not None:
         output.say(history.reach(current.chains))
     show_cluster(current.snapshot)
@@ -312,7 +328,7 @@ def _show_live(environment: Environment) -> None:
             if last:
                 lines = [*changes_between(last.snapshot, current.snapshot)]
                 if not lines and _outline(last) != _outline(current):
-                    lines = [current.verdict]
+                    lines = current.verdict.splitlines()
                 changes.extend(f"{_clock(at)} {line}" for line in lines)
             last = current
             view = status_view(at, current, list(changes), output.OUT.height, output.OUT.width)
@@ -331,7 +347,7 @@ def status_view(
     style = "red" if current.problems else "green"
     head = f"{_clock(at)} {current.verdict}"
     explanations = [current.found.failover_line, *explain_two_masters(snapshot)]
-    used = sum(len(line) // columns + 1 for line in (head, *explanations))
+    used = sum(len(line) // columns + 1 for line in (*head.splitlines(), *explanations))
     free = max(1, rows - used - len(snapshot.nodes) - len(snapshot.sentinels) - OTHER_ROWS)
     return Group(
         output.paragraph(head, style),

@@ -14,8 +14,10 @@ from redis_ha.errors import CheckFailed
 from redis_ha.kinds import DIFFERENCES, Kind
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import EXISTING, Log
+from redis_ha.text import printable
 from redis_ha.verdict.model import Verdict
 from redis_ha.verdict.read import read_verdict
+from redis_ha.verdict.summary import problem_lines
 from redis_ha.wait import now_s
 
 REDIS_FIELDS = (
@@ -50,9 +52,13 @@ class EnvironmentStatus:
 
     @property
     def verdict(self) -> str:
-        """Return the overall result in one line."""
+        """Return the overall result in one line, or with a list if there are several problems."""
+        if len(self.problems) > 1:
+            return "\n  ".join(
+                ["not healthy:", *map(printable, problem_lines(self.found.problems))]
+            )
         if self.problems:
-            return f"not healthy: {'; '.join(self.problems)}"
+            return f"not healthy: {printable(self.problems[0])}"
         return f"healthy: {self.snapshot.master} is master{maintenance.summary(self.snapshot)}"
 
     def as_json(self, environment: Environment) -> dict[str, Any]:

@@ -25,6 +25,9 @@ def test_hints_select_the_environment_and_purge_invents_no_deletion(bare: Inv) -
     error = run("maintenance", INVOKE_INVENTORY=str(bare.inventory), INVOKE_PROVIDER="local").error
     assert error.endswith("`./inv maintenance NODE on`")
     assert "did you mean `phpredis`" in bare("connect", "php").error
+    result = bare("status")
+    assert (result.status, result.out, "does not exist yet" in result.error) == (1, "", True)
+    assert bare("status", "--json").record["healthy"] is False
     result = bare("down", "--purge")
     assert (result.status, "does not exist" in result.out) == (0, True)
 
@@ -35,6 +38,7 @@ def test_up_with_a_taken_port_fails_and_writes_no_files(bare: Inv) -> None:
         result = bare("up")
     assert (result.status, result.out) == (2, "")
     assert f"{address}:26379 cannot be used: Address already in use" in result.error
+    assert "change `nodes.sentinels` or `local.network`" in result.error
     assert not (bare.folder / "supervisord.conf").exists()
     assert not (bare.folder / "redis1").exists()
 

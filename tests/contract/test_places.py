@@ -76,7 +76,7 @@ def test_list_and_status_work_in_a_read_only_checkout(
     assert read_only("--list").status == 0
     result = read_only("status", *idle_options)
     assert result.status == 1, result.err
-    assert "no Redis and no Sentinel answers" in result.error
+    assert "does not exist yet" in result.error
 
 
 @pytest.mark.parametrize("words", [("up",), ("down",), ("provision",)])
@@ -174,4 +174,4 @@ def test_messages_are_printed_in_any_character_set(
     )
     status = checkout("status", *idle_options, **variables)
     assert status.status == 1
-    assert "no Redis and no Sentinel answers" in status.error
+    assert "does not exist yet" in status.error
