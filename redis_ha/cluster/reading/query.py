@@ -132,6 +132,9 @@ def _redis_state(environment: Environment, node: Node, down: RedisState) -> Redi
         with redis_client(environment, node) as client:
             account = environment.accounts.of("redis", SENTINEL).user or DEFAULT
             replies = redis_replies.ask_redis(client, account, own_user(environment, "redis"))
+            replies = redis_replies.with_hidden(
+                client, replies, environment.topology.redis.directives
+            )
             if replies.priority == 0:
                 down = maintenance.explain_priority(client, down)
         server = with_address(node.name, node.address, down.port)

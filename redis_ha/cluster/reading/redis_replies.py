@@ -112,6 +112,14 @@ def ask_redis(client: redis.Redis, account: str = DEFAULT, user: str | None = No
     )
 
 
+def with_hidden(client: redis.Redis, replies: RedisReplies, names: Iterable[str]) -> RedisReplies:
+    """Add those of the named settings that `CONFIG GET *` omits, such as `key-load-delay`."""
+    settings = dict(replies.settings)
+    for name in {*names} - settings.keys() if settings else ():
+        settings |= {str(key): str(value) for key, value in client.config_get(name).items()}
+    return replace(replies, settings=settings)
+
+
 PROBE = "redis-ha:probe"
 """A key that never exists."""
 
