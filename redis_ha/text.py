@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -87,8 +88,11 @@ def printable(text: str, allowed: str = "") -> str:
 
 
 def shorten(text: str) -> str:
-    """Return a text in one line, truncated to `LONGEST` characters."""
-    line = " ".join(text[: 2 * LONGEST].split())
+    """Return a text in one line, truncated to `LONGEST` characters.
+
+    Unusual spaces stay, because they may be what is wrong with a value. Errors show them escaped.
+    """
+    line = re.sub(r"\s+", " ", text[: 2 * LONGEST], flags=re.ASCII).strip(" ")
     return line if len(line) <= LONGEST and len(text) <= 2 * LONGEST else f"{line[:LONGEST]}…"
 
 
@@ -164,5 +168,12 @@ def _message(item: dict[str, Any]) -> str:
     if item["type"] in ("missing", "missing_argument"):
         return REQUIRED
     message = item["msg"].removeprefix("Value error, ")
-    value = f", not `{shorten(str(item['input']))}`" if SECRET_KEYS.isdisjoint(item["loc"]) else ""
+    value = (
+        f", not `{_as_typed(str(item['input']))}`" if SECRET_KEYS.isdisjoint(item["loc"]) else ""
+    )
     return f"{message[0].lower()}{message[1:]}{value}"
+
+
+def _as_typed(value: str) -> str:
+    """Return a refused value. A space at either end stays, because it may be the mistake."""
+    return printable(value if value != value.strip() and len(value) <= LONGEST else shorten(value))

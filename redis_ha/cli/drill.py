@@ -366,7 +366,8 @@ def benchmark(environment: Environment, json: bool = False, confirm: str = "") -
         result = benchmark_module.run_benchmark(
             environment,
             lambda run: log(
-                f"{run.server:<10} {run.test} {run.per_second:>9,.0f}/s, p99 {run.p99_ms:.2f} ms"
+                f"{BENCHMARKED[run.server]:<21} {run.test} "
+                f"{run.per_second:>9,.0f}/s, p99 {run.p99_ms:.2f} ms"
             ),
         )
     _show_result("benchmark", environment, result.as_json(), benchmark_table(result), json=json)
@@ -433,6 +434,10 @@ def delay_table(result: checks.ReplicationReport) -> Table:
         for name, read, *times_ms in map(astuple, result.replicas)
     )
     return output.table("Replication delay", columns, rows)
+
+
+BENCHMARKED = {"master": "master", "vendor": "default", "replicated": "default with replicas"}
+"""The servers as the table calls them, by their names in the record."""
 
 
 def benchmark_table(result: benchmark_module.BenchmarkReport) -> Table:

@@ -40,6 +40,19 @@ CAUSES = {
     r"[^=]*=\s*[^\s\"'\[{#]": "text needs quotation marks",
 }
 """Explanations of common syntax errors by the pattern of the line; the first match is used."""
+REPEATS = {
+    "Cannot declare": "the file has this table already; move these keys to the existing one",
+    "Cannot overwrite a value": "the file sets this already; change the existing line instead",
+}
+"""Advice for a table or a key that occurs twice, by the start of the parser's message."""
+
+
+def _explained(error: str, line: str) -> str:
+    """Return a syntax error with its likely cause."""
+    causes = [cause for pattern, cause in CAUSES.items() if re.match(pattern, line)]
+    if NODE_HEADER not in causes:
+        causes = [fix for start, fix in REPEATS.items() if error.startswith(start)] or causes
+    return ": ".join([error, *causes[:1]])
 
 
 def parse_document(text: str) -> tuple[Document, tuple[str, ...]]:
@@ -58,8 +71,7 @@ def parse_document(text: str) -> tuple[Document, tuple[str, ...]]:
             match = LINE_NUMBER.search(str(error))
             number = int(match[1]) - 1 if match else len(lines)
             line = lines[number] if number < len(lines) else ""
-            causes = (f": {cause}" for pattern, cause in CAUSES.items() if re.match(pattern, line))
-            errors.append(f"{error}{next(causes, '')}")
+            errors.append(_explained(str(error), line))
             if not STATEMENT.match(line):
                 break
             lines[number] = ""
