@@ -23,7 +23,7 @@ from redis_ha import debug
 from redis_ha.cli import suggestions
 from redis_ha.cli.effects import for_dry_run, is_changing, validate
 from redis_ha.cli.options import COMMON, CREDENTIALS, SERVERS, Flag, Option, flags
-from redis_ha.cli.output import ERR, error_text, masked, note
+from redis_ha.cli.output import ERR, confirm, error_text, masked, note
 from redis_ha.cli.settings import is_inherited
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD, IS_CHECKOUT, WORKSPACE
@@ -191,8 +191,11 @@ class EnvironmentOptions:
         }
 
     @contextmanager
-    def opened(self) -> Iterator[Environment]:
+    def opened(self, *, takes_over: bool = False) -> Iterator[Environment]:
         """Open the environment and print its provider.
+
+        Args:
+            takes_over: do not ask before taking over the machines of a moved project.
 
         Raises:
             RedisHaError: there is no such inventory or provider.
@@ -202,7 +205,7 @@ class EnvironmentOptions:
         from redis_ha.providers import ExistingMachines, routes
 
         with (
-            opened(self.inventory, self.provider) as environment,
+            opened(self.inventory, self.provider, note, confirm(yes=takes_over)) as environment,
             masked(environment),
             echo.to(partial(_echo, environment), partial(_echo_output, environment))
             if self.config.run.echo
@@ -268,7 +271,8 @@ def environment_task(
     def decorate(body: Body) -> CliTask:
         @wraps(body)
         def with_environment(options: EnvironmentOptions, **values: Any) -> None:
-            with options.opened() as environment:
+            takes_over = body.__name__ == "up" and bool(values.get("yes"))
+            with options.opened(takes_over=takes_over) as environment:
                 body(environment, **values)
 
         return lazy_environment_task(group, help, words)(with_environment)

@@ -214,6 +214,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
         findings["nodes"] = [
             *(check_files(texts) if texts and not missing else missing),
             *_undrilled_versions(environment, snapshot),
+            *_unstated_handover(environment),
             *server_rules.check_running(snapshot),
             *loading.skipped_commands(snapshot),
             *local_clients.findings(environment, snapshot),
@@ -240,6 +241,19 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
 def _for_inventory(finding: Finding) -> Finding:
     """Replace the advice for a directive that `provision` renders."""
     return replace(finding, better=RENDERED.get(finding.kind or finding.setting, finding.better))
+
+
+def _unstated_handover(environment: Environment) -> Iterator[Finding]:
+    """Yield a hand-over that is off although the inventory does not say so."""
+    if not environment.assumes_handover or len(environment.topology.redis_nodes) == 1:
+        return
+    if not environment.with_handover_of_nodes().topology.sentinel.handover:
+        better = f"`true`, then `{CMD} up`; or `false` to keep it off"
+        why = (
+            "the inventory omits this key, so the set keeps what it has; after a crash of the "
+            "master, writes pause until the Sentinels notice it"
+        )
+        yield Finding("sentinel.handover", Severity.NOTE, "off", better, why)
 
 
 def _undrilled_versions(environment: Environment, snapshot: Snapshot) -> Iterator[Finding]:

@@ -24,7 +24,7 @@ from redis_ha.nodes import (
 from redis_ha.nodes.accounts import Account, Accounts, Phase, read_phase
 from redis_ha.nodes.tls import Tls, TlsPhase, read_tls
 from redis_ha.places import CMD
-from redis_ha.providers import Choice, Host, LocalHost, Provider
+from redis_ha.providers import Choice, Host, LocalHost, Provider, relocation
 from redis_ha.roles import users
 from redis_ha.roles.adopted import Adopted
 
@@ -342,16 +342,28 @@ class Environment:
 
 
 @contextmanager
-def opened(inventory_name: str, provider: str) -> Iterator[Environment]:
+def opened(
+    inventory_name: str,
+    provider: str,
+    log: providers.Log = providers.no_log,
+    confirm: Callable[[str], bool] = lambda _: False,
+) -> Iterator[Environment]:
     """Load an inventory and select a provider; close all connections at the end.
 
+    Args:
+        log, confirm: for a project that was moved or copied.
+
     Raises:
+        ConfirmationNeeded: as for `relocation.settle`.
         RedisHaError: the inventory or the provider does not exist.
     """
     loaded = inventory.load(inventory_name)
     topology = replace(loaded, name=state.claimed(loaded.name, loaded.path))
     choice = providers.choose(provider, topology.name, topology)
+    relocation.settle(topology.name, choice.name, log, confirm)
     selected = providers.make_provider(choice.name, topology)
+    if note := selected.relocation_note():
+        log(note)
     folder = state.folder(topology.name, choice.name)
     identity.bind_instance(topology, folder)
     state.claim(topology.name, topology.path)

@@ -24,6 +24,7 @@ from redis_ha.providers import (
     change_of,
     no_log,
     overlap,
+    relocation,
     subnet_of,
     vagrant_box,
     vagrant_host,
@@ -173,7 +174,7 @@ class VagrantProvider(Provider):
         self._folder = state.folder(topology.name, self.name)
         dot = FOLDER / vagrant_host.dotfile_folder(topology.name)
         self._vagrant = VagrantCommand(dot, self._folder / "vagrant.log")
-        number = state.fingerprint(topology.name)
+        number = relocation.number_of(topology.name, self.name)
         pool = topology.table(Vagrant).network
         self._subnet = subnet_of(pool, number, topology.highest_host)
         self._prefix = f"redis-ha-{topology.name}-{number:08x}"

@@ -440,6 +440,7 @@ def _sentinel_problem(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis 
         )
     elif sentinel.is_in_tilt:
         kind, problem = Kind.TILT, "is in TILT mode: it keeps monitoring, but takes no action"
+        fix = f"wait: TILT ends by itself {TILT_S} s after the last stall or clock jump"
     elif (
         blocker := _lost_redis(sentinel, snapshot)
         or _lost_peers(sentinel, snapshot)

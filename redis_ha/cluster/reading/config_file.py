@@ -38,6 +38,7 @@ LEARNED = frozenset(
 
 USER = "user"
 DEFAULT_USER = (USER, "default")
+OF_DRILL = frozenset({"key-load-delay", "loading-process-events-interval-bytes"})
 WRITTEN = frozenset(
     [
         DEFAULT_USER,
@@ -47,8 +48,7 @@ WRITTEN = frozenset(
         ("replica-priority",),
         ("replicaof",),
         ("masteruser",),
-        ("key-load-delay",),
-        ("loading-process-events-interval-bytes",),
+        *((name,) for name in OF_DRILL),
     ]
 )
 """Settings that a rewrite adds: the password as an ACL user, a default, options of the command
@@ -299,6 +299,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     if expected.startswith(PARTIAL):
         old = _in_effect(old, new)
     ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
+    ignored -= {(name,) for name in OF_DRILL & (from_inventory(expected) | from_inventory(current))}
     if DEFAULT_USER in new and any(key[:2] == MONITOR for key in new):
         # The user's line wins: a Sentinel keeps writing the `requirepass` that it started with.
         ignored |= {("requirepass",)}
