@@ -20,7 +20,7 @@ from contextlib import suppress
 TEMPORARY = re.compile(r"/temp-(?:rewriteaof-(?:bg-)?|\d+\.)?(?P<pid>\d+)\.(?:aof|rdb)$")
 """As in `stray_files`, which nodes do not have."""
 CONFIG_FOLDERS = ("/etc/redis", "/etc/valkey")
-SERVER = re.compile(rb"(?:/[^\0]*/|\S*/)?(?:redis|valkey)-server(?!.*(?:\[|--)sentinel)")
+SERVER = re.compile(rb"(?:[^\0]*/)?(?:redis|valkey)-server(?!.*(?:\[|--)sentinel)")
 """The command line of a server. Its child processes have other titles."""
 
 

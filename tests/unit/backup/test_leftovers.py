@@ -58,7 +58,8 @@ def test_files_stay_beside_a_stopped_instance(data):
 )
 def test_files_stay_beside_a_running_instance(data, title, is_shared):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
-    with subprocess.Popen([title], executable="sh", cwd=data, **pipes) as process:
+    argv = [title, "-s", "/usr/bin/redis-server"]  # a local node's repair has such an argument
+    with subprocess.Popen(argv, executable="sh", cwd=data, **pipes) as process:
         process.stdin.write(b"echo\n")
         process.stdout.readline()
         assert deleted(data) == (set() if is_shared else DEAD)
