@@ -62,7 +62,7 @@ SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
 def benchmark(session: nox.Session, provider: str) -> None:
     """Throughput, compared with the vendor's configuration."""
     require_programs(session)
-    run_pytest(session, "tests/suites/test_benchmark.py", f"--provider={provider}")
+    run_pytest(session, "tests/suites/benchmark/test_benchmark.py", f"--provider={provider}")
 
 
 @nox.session
@@ -70,7 +70,7 @@ def benchmark(session: nox.Session, provider: str) -> None:
 def write_and_read(session: nox.Session, provider: str) -> None:
     """Writes to the master arrive on every replica."""
     require_programs(session)
-    run_pytest(session, "tests/suites/test_write_and_read.py", f"--provider={provider}")
+    run_pytest(session, "tests/suites/benchmark/test_write_and_read.py", f"--provider={provider}")
 
 
 @nox.session
@@ -78,7 +78,7 @@ def write_and_read(session: nox.Session, provider: str) -> None:
 def sentinel(session: nox.Session, provider: str) -> None:
     """All Sentinels agree, and know every replica."""
     require_programs(session)
-    run_pytest(session, "tests/suites/test_sentinel.py", f"--provider={provider}")
+    run_pytest(session, "tests/suites/sentinel/test_sentinel.py", f"--provider={provider}")
 
 
 @nox.session
@@ -86,7 +86,7 @@ def sentinel(session: nox.Session, provider: str) -> None:
 def failover(session: nox.Session, provider: str) -> None:
     """Failover drills under load, which count lost writes."""
     require_programs(session)
-    run_pytest(session, "tests/suites/test_failover.py", f"--provider={provider}")
+    run_pytest(session, "tests/suites/failover/test_failover.py", f"--provider={provider}")
 
 
 @nox.session(tags=["quick"])
@@ -130,7 +130,7 @@ def slow_shell(session: nox.Session) -> None:
 @nox.session(tags=["quick", "local"])
 def lifecycle(session: nox.Session) -> None:
     """One real set from up to failover, restore and down."""
-    run_pytest(session, "tests/suites/test_lifecycle.py", "--provider=local")
+    run_pytest(session, "tests/suites/commands/test_lifecycle.py", "--provider=local")
 
 
 @nox.session

@@ -20,6 +20,13 @@ MARKERS = {NIGHTLY: "mark.night", WEEKLY: "mark.week"}
 MODULE_MARKERS = re.compile(r"^pytestmark = .*(?:\n[ \]].*)*", re.MULTILINE)
 
 
+@cache
+def suite(name: str) -> str:
+    """Return the path of a suite, whatever its subject; the pattern if there is none."""
+    pattern = f"tests/suites/*/test_{name}.py"
+    return next((str(path.relative_to(PROJECT)) for path in PROJECT.glob(pattern)), pattern)
+
+
 @dataclass(frozen=True)
 class Session:
     """A row of the table.
@@ -32,8 +39,8 @@ class Session:
         unscheduled: cases that run only by name, because they are not known to pass.
         tiers: only where markers cannot decide: for the quick tier, for a program other than
             pytest, and for a session that repeats a suite with other options.
-        commands: what it runs; by default pytest with `tests/suites/test_NAME.py`. `{case}` is
-            the case; `{day}` and `{week}` are counters.
+        commands: what it runs; by default pytest with the suite of its name. `{case}` is the case,
+            `{suite}` the suite of that name; `{day}` and `{week}` are counters.
         provider: the provider of its nodes, unless the case names it.
         inventory: the name of its inventory in `tests/suites/inventories`; by default `default`.
         variables: more environment variables.
@@ -90,9 +97,11 @@ class Run:
     @property
     def commands(self) -> list[str]:
         """Return its commands, with the case filled in. A case may be a suite's former name."""
-        commands = self.session.commands or [f"pytest tests/suites/test_{self.session.name}.py"]
+        commands = self.session.commands or [f"pytest {suite(self.session.name)}"]
         case = aliases().get(self.case, self.case)
-        return [command.replace("{case}", case) for command in commands]
+        return [
+            command.replace("{case}", case).replace("{suite}", suite(case)) for command in commands
+        ]
 
     @property
     def files(self) -> list[Path]:

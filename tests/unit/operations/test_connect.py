@@ -1,4 +1,4 @@
-"""What `connect` prints for an application. `tests/suites/test_connect.py` runs it."""
+"""What `connect` prints for an application. `tests/suites/clients/test_connect.py` runs it."""
 
 import ast
 from pathlib import Path

@@ -119,7 +119,7 @@ def test_a_row_names_what_exists(row: Session) -> None:
     if row.inventory and "{" not in row.inventory:
         paths.append(f"tests/suites/inventories/{row.inventory}.toml")
     if row.about and not row.commands:
-        paths.append(f"tests/suites/test_{row.name}.py")
+        paths.append(sessions.suite(row.name))
     assert [path for path in paths if not (PROJECT / path).exists()] == []
 
 

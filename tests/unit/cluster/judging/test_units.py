@@ -1,4 +1,4 @@
-"""Findings about units. tests/suites/test_unit_names.py has them from a real systemd."""
+"""Findings about units. tests/suites/production/test_unit_names.py has them from a real systemd."""
 
 from types import SimpleNamespace
 

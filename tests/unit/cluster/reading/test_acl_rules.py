@@ -1,4 +1,4 @@
-"""The rules of users for each version of a server. tests/suites/test_servers.py asks real ones."""
+"""The rules of users for each version of a server. The suite `servers` asks real ones."""
 
 import pytest
 

@@ -15,13 +15,14 @@ from tests.servers import SERVERS
 from tests.soak.disk import Disk
 from tests.soak.nodes import GUARD, MACHINE, REDIS, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer, in_memory
+from tests.suites.support import FILES
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.former_guards import former_guards
 from tests.suites.support.local_set import succeeded
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
 
-SLOW_SYNC = Path(__file__).parent / "support" / "files" / "slow-sync.c"
+SLOW_SYNC = FILES / "slow-sync.c"
 SETS = {f"{one.name}-{size}": (one, size) for one in (SERVERS[0], SERVERS[-1]) for size in (3, 5)}
 WRITES = 20
 AWAY_S = (2, 5, 8)
