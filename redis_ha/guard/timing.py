@@ -63,14 +63,6 @@ class Timing(NamedTuple):
         return min(self.down_after_s - MARGIN_S, self.max_lag_s - ACK_S) if self.is_tolerant else 0
 
     @property
-    def short_outage_s(self) -> float:
-        """The longest network outage that causes no client errors.
-
-        TCP's backoff can keep a replica silent for twice as long as the outage.
-        """
-        return min(self.short_stall_s, self.max_lag_s / 2)
-
-    @property
     def proxy_silence_s(self) -> float:
         """How long the proxy trusts a silent Sentinel, or a master that a quorum considers down."""
         return max(SHORTEST_PROXY_PATIENCE_S, self.down_after_s)

@@ -6,7 +6,16 @@ import pytest
 
 from redis_ha.guard.timing import Timing
 from tests.suites.support import disturbances
-from tests.suites.support.disturbances import COMMANDS, MASTER, OUTAGE, PAUSE, STALL, Round, Step
+from tests.suites.support.disturbances import (
+    COMMANDS,
+    MASTER,
+    OUTAGE,
+    PAUSE,
+    STALL,
+    Round,
+    Step,
+    short_outage_s,
+)
 from tests.suites.support.drawn_day import Observed, Outcome
 from tests.suites.support.everyday_clients import Harm
 
@@ -59,5 +68,5 @@ def test_seeds_draw_every_kind_of_step_within_the_limits(timing):
     steps = [step for round_ in rounds for step in round_.steps]
     assert {step.kind for step in steps} == {STALL, PAUSE, OUTAGE, COMMANDS}
     assert max(step.after_s + step.seconds for step in steps) < timing.short_stall_s
-    assert max(one for round_ in rounds for one in round_.outages_s) < timing.short_outage_s
+    assert max(one for round_ in rounds for one in round_.outages_s) < short_outage_s(timing)
     assert rounds[7] == disturbances.draw_round(7, timing)

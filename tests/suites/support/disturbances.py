@@ -112,6 +112,11 @@ def draw_round(seed: int, timing: Timing) -> Round:
     return replace(round_, round_trip_s=random.choice(round_trips_s))
 
 
+def short_outage_s(timing: Timing) -> float:
+    """Return the longest outage that the fence tolerates: TCP's backoff can double the silence."""
+    return min(timing.short_stall_s, timing.max_lag_s / 2)
+
+
 def _length_s(random: Random, limit_s: float) -> float:
     """Return a time below the limit. Most faults show near it."""
     return round(random.triangular(0.2, 0.97, 0.85) * limit_s, 2)
@@ -137,7 +142,7 @@ def _pause(random: Random, timing: Timing) -> tuple[Step, ...]:
 def _outage(random: Random, timing: Timing) -> tuple[Step, ...]:
     target = random.choice((MASTER, MASTER, MASTER, REPLICA, REPLICAS, PROXY))
     direction = random.choice(("both", "both", "in", "out"))
-    return (Step(OUTAGE, target, _length_s(random, timing.short_outage_s), direction),)
+    return (Step(OUTAGE, target, _length_s(random, short_outage_s(timing)), direction),)
 
 
 def _commands(random: Random, timing: Timing) -> tuple[Step, ...]:
@@ -148,7 +153,7 @@ def _commands(random: Random, timing: Timing) -> tuple[Step, ...]:
 
 def _migration(random: Random, timing: Timing) -> tuple[Step, ...]:
     """Pause a machine and drop its packets, as a live migration does."""
-    target, seconds = random.choice((MASTER, REPLICA)), _length_s(random, timing.short_outage_s)
+    target, seconds = random.choice((MASTER, REPLICA)), _length_s(random, short_outage_s(timing))
     return Step(OUTAGE, target, seconds, "both"), Step(PAUSE, target, seconds)
 
 

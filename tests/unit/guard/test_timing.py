@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha.guard.timing import Timing
+from tests.suites.support.disturbances import short_outage_s
 
 
 @pytest.mark.parametrize(
@@ -15,5 +16,5 @@ from redis_ha.guard.timing import Timing
     ],
 )
 def test_times_of_a_set(timing, stall_s, outage_s, fenced_s, unfenced_s):
-    assert (timing.short_stall_s, timing.short_outage_s) == (stall_s, outage_s)
+    assert (timing.short_stall_s, short_outage_s(timing)) == (stall_s, outage_s)
     assert (timing.stop_s(is_fenced=True), timing.stop_s(is_fenced=False)) == (fenced_s, unfenced_s)
