@@ -37,7 +37,7 @@ FIREWALL = 'allow_from = ["{prefix}.1"]\n'
 TRAITS = {
     "server1": ("vpn {prefix}.111", "late_disk", "hardening"),
     "server2": (
-        "second_address {prefix}.112 {prefix}.212 {prefix}.96/27",
+        "second_address {prefix}.112 {prefix}.212 {prefix}.0/24",
         "missing_locale",
         f"chatty_fish {USER}",
         "own_firewall",

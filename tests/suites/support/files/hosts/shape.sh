@@ -27,15 +27,16 @@ late_disk() {
 	echo '/srv/disk /var/lib/redis none bind,nofail,x-systemd.requires=slow-disk.service' >>/etc/fstab
 }
 
-# address ADDRESS/PREFIX DELAY
+# address ADDRESS DELAY
 address() { service address '' "sleep $2; ip address add $1 dev eth0"; }
 
-# second_address FIRST/PREFIX SECOND NETWORK
+# second_address FIRST SECOND NETWORK - Docker may swap the names of the interfaces at each start
 second_address() {
-	service address Before=network.target "ip address add $1 dev eth0; ip address add $2 dev eth0; ip route replace $3 dev eth0 src $2"
+	local route="\$\$(ip route show $3 | cut -d \" \" -f 1-3)"
+	service address Before=network.target "ip address add $1 dev eth0; ip address add $2 dev eth0; ip route replace $route src $2"
 }
 
-# vpn ADDRESS/PREFIX - ordered like WireGuard's unit
+# vpn ADDRESS - ordered like WireGuard's unit
 vpn() { service wg-quick@office After=network-online.target "ip address add $1 dev eth0" "ip address del $1 dev eth0"; }
 
 private_tmpdir() { install_packages libpam-tmpdir; }
