@@ -27,7 +27,7 @@ RETRY_S = 5
 """Within this time, a unit that exits immediately reaches the pause between its restarts."""
 LOADS_S = 600
 """`systemctl` waits while a server loads its data. After this time the load must show progress."""
-ATTEMPT_S = 2
+ATTEMPT_S = 5
 """An automatic restart that lasts this long counts as running: the server is loading its data."""
 
 
