@@ -34,6 +34,8 @@ history_hours = 1
 tls = true
 """
 FIREWALL = 'allow_from = ["{prefix}.1"]\n'
+COPY = "/usr/bin/cp -a"
+"""The `cp -a` of Debian's Rust coreutils does not keep the owner of subfolders."""
 TRAITS = {
     "server1": ("vpn {prefix}.111", "late_disk", "hardening"),
     "server2": (
@@ -144,7 +146,9 @@ def test_rules_that_would_block_a_peer_are_reverted(inv, machines, prefix):
 
 def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, confirmed):
     for name in SERVERS:
-        shell(machines, "cp -a /var/lib/redis /srv/new; mount --bind /srv/new /var/lib/redis", name)
+        shell(
+            machines, f"{COPY} /var/lib/redis /srv/new; mount --bind /srv/new /var/lib/redis", name
+        )
     assert len(wait_for_status(inv, "a mount hides the files")["problems"]) == 3
     assert "Redis was left running" in inv("down", "--confirm", NAME).error
     for name in SERVERS:
@@ -157,7 +161,7 @@ def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, confirme
 def test_older_data_raise_the_alarm_and_block_no_write(inv, machines, environment):
     with undo.writing(environment) as keys:
         for name in SERVERS:
-            shell(machines, "cp -a /var/lib/redis /srv/old; sed -i s/new/old/ /etc/fstab", name)
+            shell(machines, f"{COPY} /var/lib/redis /srv/old; sed -i s/new/old/ /etc/fstab", name)
         pause_until(now_s() + 15)
         reboot(machines, *SERVERS)
         wait_for_status(inv, "has resumed with older data")
@@ -169,7 +173,7 @@ def test_older_data_raise_the_alarm_and_block_no_write(inv, machines, environmen
 def test_manual_finds_the_keys_in_hidden_files(inv, machines, tmp_path):
     manual = page("docs/lost-data.md")
     succeeded(inv("connect", "--", "SET", "order:7", "paid"))
-    shell(machines, "cp -a /var/lib/redis/appendonlydir /tmp/with-order", "server2")
+    shell(machines, f"{COPY} /var/lib/redis/appendonlydir /tmp/with-order", "server2")
     succeeded(inv("connect", "--", "DEL", "order:7"))
     load, compare = blocks(manual, "sh")
     load = load.replace("/var/lib/redis/appendonlydir.replaced-DATE", "/tmp/with-order")
