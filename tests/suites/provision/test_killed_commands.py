@@ -53,7 +53,7 @@ def test_changes_of_a_killed_command_are_reported_and_up_reverts_them(
     kind = KINDS[words]
     with periods.quick(running), confirmed_writes(running, tmp_path / "history.csv"):
         if kind == "switchover":  # a hand-over leaves nothing to revert
-            handover.keep_roles(running, running.redis_nodes)
+            handover.keep_roles(running, running.redis_nodes, print)
         with inv.start(*words) as process:
             assert kill_when(process, lambda: is_changed(running, kind))
         changes = inv("status", "--json").record["left"]
