@@ -27,8 +27,10 @@ RETRY_S = 5
 """Within this time, a unit that exits immediately reaches the pause between its restarts."""
 LOADS_S = 600
 """`systemctl` waits while a server loads its data. After this time the load must show progress."""
-ATTEMPT_S = 5
-"""An automatic restart that lasts this long counts as running: the server is loading its data."""
+CHECKING, LOADING = "start-pre", "start"
+"""The phases of a start. The server has a process only in the second."""
+ATTEMPT_S = 3
+"""How long to wait for the outcome of each phase of an automatic restart."""
 
 
 class SystemdNode(CommandRunner, FailedNode, Protocol):
@@ -77,11 +79,17 @@ class SystemdUnits:
 
     def active(self, *units: str) -> set[str]:
         command = ("systemctl", "show", STATE, *map(self._name, units))
-        states = poll(
-            lambda: [*map(_parse, self._node.run(*command).stdout.split("\n\n"))],
-            accept=lambda states: not any(map(_is_retrying, states)),
-            timeout_s=ATTEMPT_S,
-        )
+
+        def states_after(phase: str) -> list[dict[str, str]]:
+            return poll(
+                lambda: [*map(_parse, self._node.run(*command).stdout.split("\n\n"))],
+                accept=lambda states: phase not in map(_retry_phase, states),
+                timeout_s=ATTEMPT_S,
+            )
+
+        states = states_after(CHECKING)
+        if LOADING in map(_retry_phase, states):
+            states = states_after(LOADING)
         return set(compress(units, map(_is_running, states)))
 
     def obstacle(self, unit: str) -> str:
@@ -158,10 +166,10 @@ def _parse(properties: str) -> dict[str, str]:
 
 def _is_running(state: dict[str, str]) -> bool:
     is_waiting = state.get("SubState", "").startswith("auto-restart")
-    return state["ActiveState"] in RUNNING and not is_waiting
+    return state["ActiveState"] in RUNNING and not is_waiting and _retry_phase(state) != CHECKING
 
 
-def _is_retrying(state: dict[str, str]) -> bool:
-    """Return True during an automatic restart, which may fail in a moment."""
+def _retry_phase(state: dict[str, str]) -> str:
+    """Return the phase of an automatic restart, which may fail in a moment, or nothing."""
     has_restarted = state.get("NRestarts", "0") != "0"  # timers have no such number
-    return has_restarted and state["ActiveState"] == STARTING and _is_running(state)
+    return state["SubState"] if has_restarted and state["ActiveState"] == STARTING else ""
