@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha import archive
-from redis_ha.nodes.__init__ import is_stopped
+from redis_ha.nodes import is_stopped
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv, run
