@@ -67,7 +67,7 @@ class Route:
 def routes(environment: Environment) -> list[Route]:
     """Return every connection that the environment needs, each one once with all its reasons."""
     reasons: dict[Route, list[str]] = defaultdict(list)
-    for route in (*_ssh_routes(environment), *_role_routes(environment)):
+    for route in (*_ssh_routes(environment), *role_routes(environment)):
         reasons[replace(route, reason="")].append(route.reason)
     return [
         replace(route, reason=", ".join(dict.fromkeys(texts))) for route, texts in reasons.items()
@@ -90,7 +90,8 @@ def _hops(name: str, ssh: Ssh) -> Iterator[Route]:
     yield Route(*source, name, ssh.address, ssh.port, "SSH")
 
 
-def _role_routes(environment: Environment) -> Iterator[Route]:
+def role_routes(environment: Environment) -> Iterator[Route]:
+    """Yield the connections that the roles declare, once for each reason."""
     for role in roles.registry().values():
         for connection in role.connections(environment.topology):
             for target, port in _targets(environment, role, connection):
@@ -150,7 +151,7 @@ def require_direct_access(environment: Environment) -> None:
     """
     if not isinstance(environment.provider, ExistingMachines):
         return
-    own = [route for route in _role_routes(environment) if route.source == Outside.OPERATOR]
+    own = [route for route in role_routes(environment) if route.source == Outside.OPERATOR]
     for route in try_routes(environment, own):
         if route.result is not Reachability.OPEN:
             raise RedisHaError(

@@ -369,7 +369,7 @@ def _change(environment: Environment, node: Node, rules: Rules | None) -> None:
 def _replace(environment: Environment, node: Node, script: Script, rules: Rules) -> None:
     """Load new rules, and keep them only if this machine and the peers can still connect."""
     files = ("--files", f"{script.folder}/files")
-    needed = (route for route in ports.routes(environment) if route.target == node.name)
+    needed = (route for route in ports.role_routes(environment) if route.target == node.name)
     routes = _open_routes(environment, [route for route in needed if route.port in rules.closed])
     before = _open_ports(node, rules)
     trial = ("--connection", _connection(node), "--seconds", str(ROLLBACK_S))
