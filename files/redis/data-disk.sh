@@ -24,6 +24,10 @@ mounts_of() {
 	done < <(configured_mounts)
 }
 
+# is_mounted MOUNTPOINT - the first test also triggers an automount. It is not enough: in the sandbox of
+# a unit, each writable folder is a mount point.
+is_mounted() { mountpoint -q "$1/" && findmnt --task 1 --mountpoint "$(realpath -m "$1")" >/dev/null; }
+
 # process_of UNIT... - print the folder of the main process, for a unit with these possible names
 process_of() { echo "$PROC/$(systemctl show --property=MainPID --value "$@" | sort -n | tail -n 1)"; }
 
@@ -32,7 +36,7 @@ require() {
 	local target in_sandbox
 	[ ${#MOUNTS[@]} -gt 0 ] || return 0
 	for target in "${MOUNTS[@]}"; do
-		mountpoint -q "$target/" && continue
+		is_mounted "$target" && continue
 		echo "Redis must not start: the data disk is not mounted at $target"
 		return 1
 	done
@@ -45,7 +49,7 @@ require() {
 report() {
 	local target cwd
 	for target in "${MOUNTS[@]}"; do
-		mountpoint -q "$target/" && continue
+		is_mounted "$target" && continue
 		echo "unmounted $target"
 		return
 	done

@@ -26,6 +26,13 @@ setup() {
 	bash "$script" require /srv/disk/redis guard
 }
 
+@test "a mount point that only the sandbox has is not the disk" {
+	stub mountpoint 'exit 0'
+	stub findmnt '[[ $1 == --fstab ]] && echo /var/lib/redis'
+	run bash "$script" require /var/lib/redis guard
+	[ "$status" -eq 1 ]
+}
+
 @test "a link to the disk counts" {
 	ln -s /srv/disk/redis "$BATS_TEST_TMPDIR/data"
 	[ "$(bash "$script" report "$BATS_TEST_TMPDIR/data" redis)" = "unmounted /srv/disk" ]
