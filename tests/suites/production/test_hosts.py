@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from redis_ha.nodes import audit
+from redis_ha.ports import own_address
 from redis_ha.wait import wait_until
 from tests.contract.inv import Inv
 from tests.suites.support.local_set import succeeded
@@ -126,7 +127,7 @@ def test_firewall_admits_a_second_address(inv: Inv, machines: Machines) -> None:
         shell(machines, f"ip route replace {peer} dev {device} src {address}")
 
     connect_from(own + 100)
-    machines.inventory('[access]\nallow_from = ["192.0.2.0/24"]\n')
+    machines.inventory(f'[access]\nallow_from = ["{own_address(str(own))}"]\n')
     assert str(own + 100) in succeeded(inv("up")).err
     connect_from(own + 101)
     record = wait_for_status(inv, f"new connections of redis3, which come from {own + 101}")
