@@ -97,7 +97,15 @@ systemd_outdated() {
 	started=$(TZ=UTC systemctl show --property=ExecMainStartTimestamp --value "$1")
 	[ "$(stat -L -c %Z "$program")" -gt "$(date -d "$started" +%s)" ]
 }
-systemd_start() { started_or_die start "$1"; }
+
+# While a failed unit waits for its restart, `start` succeeds without starting it. A second one joins the next attempt.
+systemd_start() {
+	started_or_die start "$1"
+	systemd_is_changing "$1" || return 0
+	started_or_die start "$1"
+	! systemd_is_changing "$1" || die_with_log "$1"
+}
+systemd_is_changing() { [[ $(systemctl is-active "$1") == @(activating|deactivating) ]]; }
 
 # systemd_restart UNIT NAME - report the step `killed` if it did not stop in time
 systemd_restart() {
@@ -117,11 +125,13 @@ systemd_reload() { quietly systemctl reload "$1"; }
 started_or_die() {
 	# This fails if the unit has not failed
 	systemctl reset-failed "$2" 2>/dev/null || true
-	systemctl "$1" "$2" 2>/dev/null || {
-		# There may be no journal
-		journalctl --no-pager --output=cat --lines=5 --unit="$2" >&2 || true
-		die "$2 does not start"
-	}
+	systemctl "$1" "$2" 2>/dev/null || die_with_log "$2"
+}
+
+die_with_log() {
+	# There may be no journal
+	journalctl --no-pager --output=cat --lines=5 --unit="$1" >&2 || true
+	die "$1 does not start"
 }
 
 # supervisord starts all its processes: there is nothing to enable.

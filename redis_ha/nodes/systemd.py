@@ -47,6 +47,11 @@ class SystemdUnits:
         self._mask("off", unit)
         with self._start_error(unit):
             self._systemctl("start", unit)
+            # While a failed unit waits for its restart, `start` succeeds without starting it.
+            query = ("systemctl", "is-active", self._name(unit))
+            if self._node.run(*query, check=False).stdout.strip() in (STARTING, "deactivating"):
+                self._systemctl("start", unit)  # joins the next attempt
+                self._node.run(*query)
 
     def restart(self, unit: str) -> bool:
         start_s = now_s()

@@ -98,6 +98,14 @@ systemctl restart redis-sentinel.service" ]
 	[ "${#lines[@]}" -eq 2 ]
 }
 
+@test "a start that succeeds while the unit keeps failing is an error" {
+	stub systemctl '[[ $1 != is-active ]] || echo deactivating'
+	services
+	run service_start sentinel
+	[ "$status" -eq 2 ]
+	[ "$(grep -c 'systemctl start' "$calls")" -eq 2 ]
+}
+
 @test "if a unit does not start and there is no journal, the error names the unit" {
 	stub systemctl '[[ $1 != start ]]'
 	services

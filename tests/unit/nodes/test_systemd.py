@@ -24,6 +24,7 @@ CASES = {
         f"{HOLD_DOWN} off redis.service",
         "removed",
         "sudo systemctl start redis.service",
+        "systemctl is-active redis.service",
     ],
     "hold": [f"{HOLD_DOWN} on redis.service", "removed"],
     "kill": [f"{RUNS_SIGNAL} KILL redis.service", "removed"],
