@@ -264,7 +264,8 @@ def test_diff_of_an_adopted_set_shows_what_the_guard_needs(empty):
 )
 def test_adopted_servers_need_the_rights_of_the_user_guard(role, rights):
     (line,) = re.findall(r"^user guard .*", read_source(f"access/{role}-users.j2"), re.MULTILINE)
-    optional = {"+client|no-evict"}  # the guard ignores its refusal
+    # The guard ignores a refusal of these. Without the last two, it drains no proxy.
+    optional = {"+client|no-evict", "+publish", "&__sentinel__:drain:"} - {*rights}
     assert {*re.findall(r" ([+&][\w|:-]+)", line)} - optional == {*rights}
 
 
