@@ -80,8 +80,11 @@ def _configs(folder: str) -> set[str]:
 
 
 def _names_directory(config: str, data: str) -> bool:
-    """Return True if a file configures a Redis, not a Sentinel, with this `dir`."""
-    with suppress(OSError):
+    """Return True if a file configures a Redis, not a Sentinel, with this `dir`.
+
+    A file that we may not read is for another account's server, whose files are never deleted.
+    """
+    with suppress(FileNotFoundError, PermissionError):
         text = _read(config)
         folders = re.findall(rb"""(?mi)^\s*dir\s+["']?(/.*?)["']?\s*$""", text)
         if folders and not re.search(rb"(?mi)^\s*sentinel\s", text):

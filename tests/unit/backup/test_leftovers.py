@@ -47,6 +47,11 @@ def test_files_stay_beside_a_stopped_instance(data):
     assert not deleted(data)
 
 
+def test_files_stay_if_a_configuration_gives_a_read_error(data):
+    (data.parent / "redis-other.conf").symlink_to("redis-other.conf")
+    assert not deleted(data)
+
+
 @pytest.mark.parametrize(
     ("title", "is_shared"),
     [
