@@ -3,7 +3,7 @@
 import difflib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, cached_property
 from hashlib import sha1
 from typing import Any
 
@@ -126,7 +126,7 @@ class NodeFile:
         process = self.target.process
         return self.target.file.is_rewritten and process is not None and process.port == port
 
-    @property
+    @cached_property
     def new_text(self) -> str:
         """Return the text to install, which equals `current` if no setting differs."""
         if not self.target.file.is_rewritten:
@@ -144,7 +144,7 @@ class NodeFile:
         """
         return () if self._needs_no_restart else self.processes_to_restart
 
-    @property
+    @cached_property
     def _needs_no_restart(self) -> bool:
         """Return True if the server needs no restart. Its users can change without one."""
         if not self.target.file.is_rewritten or self.current is None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import groupby
 
 from redis_ha import roles as roles_module
@@ -52,7 +53,7 @@ class Task:
     def restarts_redis(self) -> bool:
         return redis.NAME in self.restarts
 
-    @property
+    @cached_property
     def restarts(self) -> set[str]:
         """Return the processes that restart, also for the files of an interrupted run."""
         files = (file for file in self.files if file.target.file.then is Then.RESTART)
@@ -76,7 +77,7 @@ class Task:
 
         return part(is_sentinel=True), part(is_sentinel=False)
 
-    @property
+    @cached_property
     def changed_files(self) -> tuple[NodeFile, ...]:
         return tuple(file for file in self.files if file.differs)
 
