@@ -118,6 +118,7 @@ def replacing_steps(master: str, new_data: str) -> list[str]:
     ]
 
 
+@patient()
 def restore(environment: Environment, file: Source, on_step: OnStep, log: Log) -> Snapshot:
     """Start all nodes with the data of a backup; raises like `planned` and `replace_data`."""
     with planned(environment, file, log) as checked:

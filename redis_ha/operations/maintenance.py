@@ -95,6 +95,7 @@ def _in_maintenance(node: Node, layout: Layout) -> set[str]:
     return {*facts.listing(node, "ls", folder)}
 
 
+@patient()
 def end(environment: Environment, target: str) -> str:
     """Make a node eligible for promotion again and wait until it is in sync, or resume failover.
 

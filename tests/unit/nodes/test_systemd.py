@@ -40,6 +40,17 @@ def test_unit_is_controlled_through_systemctl(verb: str, commands: list[str]) ->
     assert node.commands == commands
 
 
+def test_start_of_a_unit_that_waits_for_its_restart_is_repeated() -> None:
+    class Waiting(RecordingNode):
+        def run(self, *argv, **options):
+            result = super().run(*argv, **options)
+            return Result(argv, 3, "activating\n") if "is-active" in argv else result
+
+    node = Waiting()
+    SystemdUnits(node, PROCESSES).start("redis")
+    assert node.commands == [*CASES["start"], *CASES["start"][-2:]]
+
+
 def test_services_are_killed_together_at_one_time() -> None:
     node = RecordingNode()
     assert SystemdUnits(node, PROCESSES).kill("redis", "sentinel") == 7.5

@@ -8,6 +8,7 @@ from unittest.mock import patch
 from redis_ha import state
 from redis_ha.backup import restore
 from redis_ha.backup.rdb import BackupFile
+from redis_ha.backup.request import RestoreRequest
 from redis_ha.cluster.changing import restart
 from redis_ha.encryption import Key
 from redis_ha.inventory.access import Access
@@ -18,6 +19,7 @@ from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet, three_nodes
+from tests.unit.procedures.fake.modules import FLUSH
 from tests.unit.procedures.state_folders import lose_folder, recover
 from tests.unit.procedures.steps import stop, up
 
@@ -70,6 +72,12 @@ def up_from_backup(fake):
         ScriptRun.for_servers(fake.environment, fake.on_step, fake.log),
         backup=(backup().path, Key()),
     )
+
+
+def undo(fake):
+    request = RestoreRequest(file="", until="", without=FLUSH["id"], key=Key())
+    with request.planned(fake.environment, fake.log, is_check=False) as plan:
+        plan.apply(fake.on_step, fake.log)
 
 
 def leave(fake, *, is_check=False):
@@ -157,6 +165,7 @@ PROCEDURES = {
         lambda fake: restore.restore(fake.environment, backup(), fake.on_step, fake.log),
         check=lambda fake: restore.require_loadable(fake.environment, backup()),
     ),
+    "undo": Procedure(sets.with_one_password, undo, check=None),  # its check holds files
     "up from a backup": Procedure(lambda _: write_backup(), up_from_backup),
     "renewal": Procedure(
         sets.with_tls, lambda fake: renewal.renew(fake.environment, fake.on_step, fake.log)

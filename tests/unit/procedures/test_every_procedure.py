@@ -5,6 +5,7 @@ import re
 from collections import Counter
 from datetime import UTC, datetime
 from functools import partial
+from unittest.mock import patch
 
 import pytest
 
@@ -13,12 +14,10 @@ from redis_ha.cluster.reading import query
 from redis_ha.errors import RedisHaError
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.roles.guard import NOTE
-from tests.unit.procedures.fake import tls
+from tests.unit.procedures.fake import connection, tls
 from tests.unit.procedures.fake.acl import digest
 from tests.unit.procedures.fake.node import TIMED_OUT
-from tests.unit.procedures.table import (
-    PROCEDURES,
-)
+from tests.unit.procedures.table import PROCEDURES
 
 HALF_DONE = 5
 """The number of an event at which no procedure has ended."""
@@ -41,6 +40,10 @@ LONG = (
     "restart of all",
     "recovery of secrets",
 )
+IMPATIENT = {
+    "heal": "a silent server is what it repairs",
+    "adoption": "`adopt` only reads the servers",
+}
 WITH_CHECK = {name: procedure for name, procedure in PROCEDURES.items() if procedure.check}
 
 
@@ -76,6 +79,18 @@ def test_check_changes_nothing(empty, procedure):
         before = everything(empty)
         procedure.check(empty)
         assert everything(empty) == before
+
+
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_procedure_is_patient_from_its_first_connection(empty, name):
+    procedure = PROCEDURES[name]
+    procedure.prepare(empty)
+    with (
+        patch.object(connection, "connect", side_effect=KeyboardInterrupt) as connect,
+        pytest.raises(KeyboardInterrupt),
+    ):
+        procedure.run(empty)
+    assert bool(connect.call_args_list[0].kwargs.get("silence")) == (name not in IMPATIENT)
 
 
 OF_THE_MOMENT = re.compile(

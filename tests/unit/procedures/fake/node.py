@@ -10,6 +10,7 @@ from redis_ha.nodes import Node, NodeMarks
 from redis_ha.proc import LATE, Result
 from tests.unit.procedures.fake import guard, rdb
 from tests.unit.procedures.fake.machine import DATA
+from tests.unit.procedures.fake.modules import MODULES
 from tests.unit.procedures.fake.scripts import SCRIPTS, Call
 from tests.unit.procedures.fake.world import Refused, Unknown
 
@@ -17,12 +18,6 @@ UPLOAD = "/tmp/redis-ha.upload"
 TIMED_OUT = "the test lets this command time out"
 MARK = "/run/redis-ha."
 UNITS = {"redis": "redis-server.service", "sentinel": "redis-sentinel.service"}
-
-
-def temporary_server(content):
-    if (keys := rdb.load(content)) is None:
-        return {"error": "Can't handle RDB format version"}
-    return {"counts": {0: len(keys)}}
 
 
 def _succeeds_if(condition, error=""):
@@ -115,9 +110,9 @@ class FakeNode(Node):
                 if not (run := SCRIPTS.get(name)):
                     raise Unknown(f"{self.name}: {script}")
                 return run(self.machine, Call(words, self._uploads))
-            case ["env", _, "python3", "-I", "-B", folder, "temporary_server"]:
-                path = json.loads(self._uploads[f"{folder}/request.json"])["args"][-1]
-                return [json.dumps(temporary_server(self.machine.files[path]))]
+            case ["env", _, "python3", "-I", "-B", folder, module] if module in MODULES:
+                request = json.loads(self._uploads[f"{folder}/request.json"])
+                return MODULES[module](self.machine, **request)
             case ["setpriv", *_, "hand-over", wanted]:
                 return [guard.hand_over(self.machine, wanted)]
             case ["dd", target, *_]:
