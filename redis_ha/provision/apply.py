@@ -125,9 +125,8 @@ def provision_required(run: ScriptRun) -> Snapshot:
         RedisHaError: a script failed, or a password was rejected.
         TimedOut: all servers are running, but the set is not healthy.
     """
-    snapshot = apply_roles(
-        checks.start_run(run), changes_tls=False
-    )  # `provision_optional` does that
+    # A change of TLS needs the optional roles too, so `provision_optional` makes it.
+    snapshot = apply_roles(checks.start_run(run), changes_tls=False)
     if restart.restart_overdue(run.environment, run.environment.server_nodes, run.log):
         snapshot = apply_roles(checks.start_run(run), changes_tls=False)
     snapshot = wait_healthy(run.environment, snapshot=snapshot)
@@ -190,8 +189,7 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     the phases of users and TLS, so an interrupted change of TLS is finished here.
     """
     environment = run.environment
-    if not run.is_check:
-        environment.secrets.save(environment.folder)
+    _save_passwords(run)
     run.prepare()
     versions = processes.installed_versions(environment, snapshot)
     processes.require_supported_versions(environment, versions)
@@ -207,15 +205,19 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     return snapshot
 
 
+@skipped_in_check
+def _save_passwords(run: ScriptRun) -> None:
+    run.environment.secrets.save(run.environment.folder)
+
+
 def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     """Install certificates, finish an interrupted change of TLS, and return the new snapshot.
 
     During such a change the Sentinels cannot reach each other, so later waits would time out.
     """
     environment = run.environment
-    if not run.is_check:
-        tls.save_changed(environment, snapshot)
-        snapshot = tls.start_servers(run, snapshot)
+    tls.save_changed(run, snapshot)
+    snapshot = tls.start_servers(run, snapshot) or snapshot
     tls.begin_stopped(run, snapshot)
     expiry.retire_expiring(run, snapshot)
     certificates.install(run)

@@ -105,7 +105,7 @@ def _change_live(run: ScriptRun, change: CheckedChange) -> CheckedChange:
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
     capacity.rewrite_files(run, change.snapshot, files)
     stored_data.follow_renames(run, files)
-    snapshot = first_master.prepare(run, change.snapshot, change.choice)
+    snapshot = first_master.prepare(run, change.snapshot, change.choice) or change.snapshot
     snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
     files = _persist_settings(run, snapshot, files, master) or files
     if run.has_servers:

@@ -25,7 +25,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, other_instances, stored_data
 from redis_ha.provision.files import DATA
-from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun
+from redis_ha.provision.scripts import SCRIPT_TIMEOUT_S, ScriptRun, skipped_in_check
 from redis_ha.roles.guard import CHOSEN, NOTE, OLD_NOTE
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import poll
@@ -216,13 +216,12 @@ def _unknown_successor(guarded: GuardedSet) -> str | None:
     return guarded.successor if is_unknown else None
 
 
+@skipped_in_check
 def prepare(run: ScriptRun, snapshot: Snapshot, choice: DataChoice) -> Snapshot:
     """Pass an operator's choice on to the guards, and return the new snapshot.
 
     If another master is running, all servers are stopped first, including the Sentinels.
     """
-    if run.is_check:
-        return snapshot
     saved = _save_earlier_data(run, snapshot, choice)
     if not choice.is_selected:
         return snapshot

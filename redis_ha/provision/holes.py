@@ -19,7 +19,7 @@ from redis_ha.nodes.python import manual_python
 from redis_ha.places import CMD
 from redis_ha.providers import no_log
 from redis_ha.provision import first_master, stored_data
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles import aof_repair, redis
 
 Files = Mapping[str, bool]
@@ -41,8 +41,7 @@ def set_aside(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
         return snapshot
     nodes = [*map(run.environment.node, damaged)]
     if not _has_source(run, damaged, may_elect=2 * len(stopped) < len(snapshot.nodes)):
-        if not run.is_check:
-            for_each(nodes, _update_program)
+        for_each(nodes, partial(_update_program, run))
         raise DataUnclear(
             f"the append-only files of {', '.join(damaged)} have a hole of zeros, and there is no "
             "master to sync from, so no data were changed",
@@ -77,7 +76,8 @@ def _save(run: ScriptRun, node: Node) -> None:
     stored_data.save_data(run, node, is_required=True)
 
 
-def _update_program(node: Node) -> None:
+@skipped_in_check
+def _update_program(_: ScriptRun, node: Node) -> None:
     """Install the program that the advice names: that of an earlier release cannot skip holes."""
     files = aof_repair.as_folder()
     with node.upload(files) as folder:

@@ -27,7 +27,7 @@ from redis_ha.provision import records
 from redis_ha.provision.files import NodeFile, own_servers
 from redis_ha.provision.live_settings import SCRIPTS, LiveFiles, preview
 from redis_ha.provision.plan import Confirm
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 
 RENAME_STEP = "master name"
 
@@ -119,9 +119,8 @@ def rename_master(
     renamed = [result for result in results if result]
     for sentinel in renamed:
         run.log(str(sentinel))
-    if not run.is_check:
-        for_each(renamed, lambda sentinel: _send_commands(run, sentinel, sentinel.additions))
-        for_each(renamed, lambda sentinel: _send_commands(run, sentinel, sentinel.removals))
+    for_each(renamed, lambda sentinel: _send_commands(run, sentinel, sentinel.additions))
+    for_each(renamed, lambda sentinel: _send_commands(run, sentinel, sentinel.removals))
     for sentinel in renamed:
         run.step(sentinel.node, RENAME_STEP, lambda: None)
     if renamed and not run.is_check:
@@ -174,6 +173,7 @@ def _uncertain(node: str, file: NodeFile, doubt: str) -> NotApplicable:
     )
 
 
+@skipped_in_check
 def _send_commands(
     run: ScriptRun, sentinel: RenamedMaster, commands: Iterable[tuple[str, ...]]
 ) -> None:

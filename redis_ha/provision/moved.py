@@ -16,7 +16,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, files, machines
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles.sentinel import NAME as SENTINEL
 
 ANNOUNCED = re.compile(r'^(?:replica-|sentinel )announce-ip "?([0-9a-fA-F.:]+)"?$', re.MULTILINE)
@@ -43,12 +43,17 @@ def stop_servers(run: ScriptRun, snapshot: Snapshot) -> None:
             f"{node.name} is configured for {former[node.name]}: its servers will restart at "
             f"{node.address}"
         )
-    if moved and not run.is_check:
-        stop = partial(machines.stop_services, moved, run.log)
-        gate.at_once(environment, Intent.REMOVAL, run.log, map(Stop, moved), stop)
-        master = current_master.find_master(environment, snapshot)
-        for_each(moved, lambda node: _renew_sentinels(run, node, master))
-        run.has_changed = True
+    if moved:
+        _stop(run, snapshot, moved)
+
+
+@skipped_in_check
+def _stop(run: ScriptRun, snapshot: Snapshot, moved: list[Node]) -> None:
+    stop = partial(machines.stop_services, moved, run.log)
+    gate.at_once(run.environment, Intent.REMOVAL, run.log, map(Stop, moved), stop)
+    master = current_master.find_master(run.environment, snapshot)
+    for_each(moved, lambda node: _renew_sentinels(run, node, master))
+    run.has_changed = True
 
 
 def _former_address(node: Node) -> str | None:

@@ -89,25 +89,32 @@ def install(run: ScriptRun) -> None:
     environment = run.environment
     if not environment.tls.is_used:
         return
-    store, nodes = store_of(environment), run.nodes
+    store = store_of(environment)
     if environment.topology.table(Access).certificates == ON_NODES:
         _reload_renewed(run, store)
         return
     if store.own and (warning := strict_warning(store.own, environment.server_nodes)):
         run.log(warning)
-    if not run.is_check:
-        follow_nodes(environment, store)
-        wanted = join_authorities(store.complete(environment.server_nodes))
-        both = join_authorities(store.trusted, wanted)
-        if store.trusted and both != join_authorities(store.trusted):
-            application_servers.require_no_lockout(environment, NEW_CA)
-        if both != wanted:
-            nodes = list(environment.nodes.values())
-            _trust(environment, store, both)
-            _install(run, store, nodes, only_ca=True)
-            _install(run, store, nodes)
-        _trust(environment, store, wanted)
-    _install(run, store, nodes)
+    drops_old_ca = _change_authorities(run, store)
+    _install(run, store, [*environment.nodes.values()] if drops_old_ca else run.nodes)
+
+
+@skipped_in_check
+def _change_authorities(run: ScriptRun, store: Store) -> bool:
+    """Complete the store. Return True if the nodes now trust an old CA that is to be removed."""
+    environment = run.environment
+    follow_nodes(environment, store)
+    wanted = join_authorities(store.complete(environment.server_nodes))
+    both = join_authorities(store.trusted, wanted)
+    if store.trusted and both != join_authorities(store.trusted):
+        application_servers.require_no_lockout(environment, NEW_CA)
+    if both != wanted:
+        nodes = [*environment.nodes.values()]
+        _trust(environment, store, both)
+        _install(run, store, nodes, only_ca=True)
+        _install(run, store, nodes)
+    _trust(environment, store, wanted)
+    return both != wanted
 
 
 def follow_nodes(environment: Environment, store: Store) -> None:
@@ -155,13 +162,19 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     stages = [tuple(task for task in tasks if task not in restarting)]
     for stage in filter(None, [*stages, *((task,) for task in restarting)]):
         _configure(run, stage, saving=() if problems or run.is_check else restarting)
-        if run.is_check:
-            continue
-        for task in stage:
-            node = environment.nodes[task.node]
-            reload(environment, node)
-            if task in restarting and node.servers and (not before or _are_ready(node, before)):
-                wait_for_sentinels(environment, node)
+        _activate(run, stage, restarting, before)
+
+
+@skipped_in_check
+def _activate(
+    run: ScriptRun, stage: Sequence[Task], restarting: Sequence[Task], before: Snapshot | None
+) -> None:
+    """Have the servers load their new files, and wait for the restarted Sentinels."""
+    for task in stage:
+        node = run.environment.nodes[task.node]
+        reload(run.environment, node)
+        if task in restarting and node.servers and (not before or _are_ready(node, before)):
+            wait_for_sentinels(run.environment, node)
 
 
 def _configure(run: ScriptRun, tasks: tuple[Task, ...], saving: Sequence[Task]) -> None:

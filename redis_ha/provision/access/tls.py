@@ -38,7 +38,7 @@ from redis_ha.provision.access import certificates
 from redis_ha.provision.access.clients import other_clients
 from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles.process import Process
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
@@ -96,8 +96,10 @@ def _all_answer(snapshot: Snapshot) -> bool:
     return are_loaded and not any(state.error for state in snapshot.sentinels)
 
 
-def save_changed(environment: Environment, snapshot: Snapshot) -> None:
+@skipped_in_check
+def save_changed(run: ScriptRun, snapshot: Snapshot) -> None:
     """Save the ports of running servers, in case a change was interrupted before it saved them."""
+    environment = run.environment
     if environment.tls.is_changing:
         for state in snapshot.nodes:
             if state.info:
@@ -106,6 +108,7 @@ def save_changed(environment: Environment, snapshot: Snapshot) -> None:
                     persist.rewrite_config(client, {}, node)
 
 
+@skipped_in_check
 def start_servers(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     """Start the servers that an interrupted change needs, and return the new snapshot."""
     environment, stopped = run.environment, snapshot.silent

@@ -39,7 +39,7 @@ from redis_ha.provision import files as provision_files
 from redis_ha.provision import unmanaged
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Stage, Task
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles import guard, users
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -157,12 +157,19 @@ def change(
     if phase is Phase.USERS and not has_changed:
         return snapshot, files
     _enter(run, phase)
-    if phase is not Phase.USERS and not run.is_check:
-        identity.publish(environment)
-        _change_logins(run, snapshot, planned)
-        names = [node.name for node in snapshot.nodes if node.is_down or phase is Phase.REMOVING]
-        _change_guards(run, map(environment.node, names), master)
+    if phase is not Phase.USERS:
+        _use_new_logins(run, snapshot, phase, master)
     return _read_again(run, snapshot, files, master)
+
+
+@skipped_in_check
+def _use_new_logins(run: ScriptRun, snapshot: Snapshot, phase: Phase, master: str) -> None:
+    """Give the replicas, the Sentinels and the guards the logins of a phase."""
+    environment = run.environment
+    identity.publish(environment)
+    _change_logins(run, snapshot, environment.planned(phase))
+    names = [node.name for node in snapshot.nodes if node.is_down or phase is Phase.REMOVING]
+    _change_guards(run, map(environment.node, names), master)
 
 
 def is_changing(environment: Environment) -> bool:
