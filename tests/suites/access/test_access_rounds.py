@@ -24,11 +24,10 @@ from redis_ha.operations import renewal, rotation
 from redis_ha.provision.access import certificates
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.support.killed_command import confirmed_writes
 from tests.suites.support.other_machine import CLIENT, REFUSED, Container, address_of
 from tests.suites.support.output import print_round
 from tests.suites.support.steps import acl_log, provision
-from tests.suites.support.writes_under_load import FULL_LOAD
+from tests.suites.support.writes_under_load import FULL_LOAD, confirmed_writes
 
 pytestmark = [pytest.mark.week, pytest.mark.timeout(3600)]
 

@@ -4,21 +4,21 @@ import itertools
 import os
 import re
 import signal
-import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from random import Random
 
 import pytest
 import redis
+from redis.client import Pipeline
 
 from redis_ha.cluster.changing import wait
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s, poll, wait_until
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.undo import NETWORK, master, rewrite, wait_for_history
+from tests.suites.support.writer import Writer
 
 pytestmark = [pytest.mark.week, pytest.mark.timeout(2400)]
 LIMITS = '[redis]\nmaxmemory = "2gb"\nmin_replicas_max_lag = 30\n'
@@ -35,44 +35,20 @@ REPLY_S, CONFIRMS_MS = 60, 30_000
 LONGEST_S, LONGEST_PAUSE_S, GROWTH = 30, 0.2, 10
 
 
-@dataclass
-class Writes:
-    """What a writer has done.
+class SessionWriter(Writer):
+    """Replaces old sessions and raises an old counter, as fast as a replica confirms it."""
 
-    Args:
-        sessions: the confirmed value of each session that it has replaced.
-    """
+    def __init__(self, client: redis.Redis, keys: int) -> None:
+        super().__init__(lambda: nullcontext(client), interval_s=0, wait_ms=CONFIRMS_MS)
+        self._keys, self.count = keys, 0
+        self.sessions: dict[str, str] = {}
 
-    sessions: dict[str, str] = field(default_factory=dict)
-    count: int = 0
-    errors: int = 0
-    pause_s: float = 0
-
-
-@contextmanager
-def writer(client: redis.Redis, keys: int) -> Iterator[Writes]:
-    """Replace old sessions and raise an old counter, as fast as a replica confirms it."""
-    writes, ends = Writes(), threading.Event()
-
-    def write() -> None:
-        last_s = now_s()
-        for number in itertools.takewhile(lambda _: not ends.is_set(), itertools.count()):
-            key = f"session:{number * 7919 % keys}"
-            commands = client.pipeline(transaction=False).set(key, number).incr("visits")
-            try:
-                writes.errors += not commands.wait(1, CONFIRMS_MS).execute()[-1]
-            except redis.RedisError:
-                writes.errors += 1
-            writes.sessions[key], writes.count = str(number), number + 1
-            writes.pause_s, last_s = max(writes.pause_s, now_s() - last_s), now_s()
-
-    thread = threading.Thread(target=write)
-    thread.start()
-    try:
-        yield writes
-    finally:
-        ends.set()
-        thread.join()
+    def queue_write(self, pipeline: Pipeline) -> str:
+        key, value = f"session:{self.count * 7919 % self._keys}", str(self.count)
+        pipeline.set(key, value).incr("visits")
+        self.sessions[key] = value
+        self.count += 1
+        return key
 
 
 def memory_mib(environment: Environment) -> float:
@@ -116,7 +92,7 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
         client.set("visits", 10**9)
         client.flushdb()
         deletion, sizes = last_deletion(nodes), [0.0]
-        with writer(client, keys) as writes:
+        with SessionWriter(client, keys) as writes:
             start_s, start_cpu_s = now_s(), processor_s()
             with nodes.inv.start("restore", "--without", deletion, "--yes") as process:
                 poll(
@@ -131,15 +107,15 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
         print(  # noqa: T201
             f"{keys:,} sessions: {seconds:.1f} s, {processor_s() - start_cpu_s:.1f} s of processor "
             f"time, {max(sizes):.0f} MiB, {writes.count:,} writes, "
-            f"longest pause {writes.pause_s:.3f} s"
+            f"longest pause {writes.longest_pause_s:.3f} s"
         )
-        assert (writes.errors, client.dbsize()) == (0, keys + 1)
+        assert (writes.errors, client.dbsize()) == ([], keys + 1)
         assert int(client.get("visits")) == 10**9 + writes.count
         names = [*writes.sessions]
         for first in range(0, len(names), CHUNK):
             part = names[first : first + CHUNK]
             assert client.mget(part) == [writes.sessions[name] for name in part]
-    return seconds, max(sizes), writes.pause_s
+    return seconds, max(sizes), writes.longest_pause_s
 
 
 def test_undo_of_many_sessions_disturbs_no_writer(tmp_path: Path, time_limit) -> None:

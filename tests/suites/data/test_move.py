@@ -356,7 +356,7 @@ def test_repeating_a_killed_command_finishes_the_move(tmp_path, nodes, step):
                 assert not source.takes_writes()
                 with nodes.client() as client:
                     client.set("written to the set", 1)
-                    writes.keys.append("written to the set")
+                    writes.confirmed.append("written to the set")
             succeeded(nodes.inv(*args, **LOGIN))
         assert writable in ([], ["redis1"])
         assert not source.takes_writes()

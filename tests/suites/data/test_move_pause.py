@@ -77,7 +77,7 @@ def test_pause_of_a_move(tmp_path, time_limit, megabytes):
             succeeded(question.answer("y"))
         assert nodes.missing(writes) == 0
     pause_s = times[0] - writes.last_s
-    print(f"\nmove, {megabytes} MB: {pause_s:.1f} s, {len(writes.keys)} writes")  # noqa: T201
+    print(f"\nmove, {megabytes} MB: {pause_s:.1f} s, {len(writes.confirmed)} writes")  # noqa: T201
     assert pause_s > 0
     time_limit(pause_s, LIMIT_S)
 

@@ -46,5 +46,5 @@ def test_proxy_serves_the_last_write_of_the_source(tmp_path, host_address, nodes
         forwarded(environment) as address,
         closing(Connection(address, environment.secrets.redis)) as connection,
     ):
-        assert connection.send("RENAME", writes.keys[-1], "last") == "OK"
+        assert connection.send("RENAME", writes.confirmed[-1], "last") == "OK"
     assert succeeded(nodes.inv("status", "--json")).record["failover_ready"]

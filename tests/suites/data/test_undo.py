@@ -28,7 +28,6 @@ from tests.suites.support.undo import (
     master,
     undo_a_flush,
     wait_for_history,
-    wait_for_writes,
     writing,
 )
 
@@ -62,11 +61,11 @@ def test_every_server_goes_back_to_a_time_as_well(tmp_path: Path, server: Server
         undo_a_flush(nodes)
         environment = nodes.environment
         wait_for_history(environment)
-        with writing(environment) as confirmed:
-            wait_for_writes(confirmed)
-            earlier = {*confirmed}
+        with writing(environment) as writer:
+            writer.wait_for_more()
+            earlier = {*writer.confirmed}
             for _ in range(5):  # a mark follows them
-                wait_for_writes(confirmed)
+                writer.wait_for_more()
             moment_s = time.time()
             moment = history.iso(moment_s)
             with master(environment) as client:

@@ -83,10 +83,8 @@ def installed(machines):
         night.run("up")
         assert root_commands(night.servers, start_s)  # so this check can fail
         night.application.configure(night.inv.folder)
-        night.application.start()
-        yield night
-        night.application.ends.set()
-        night.application.join()
+        with night.application:
+            yield night
 
 
 @pytest.fixture

@@ -54,7 +54,7 @@ def team(machines, tmp_path_factory):
         use_release(team.ben)
         yield team
     finally:
-        team.application.ends.set()
+        team.application.stop()
 
 
 @pytest.fixture

@@ -122,7 +122,7 @@ def site(new_site):
     new_site.application.configure(state.folder(NAME, "hosts"))
     new_site.application.start()
     yield new_site
-    new_site.application.ends.set()
+    new_site.application.stop()
 
 
 def test_address_behind_nat_stops_up_before_it_installs_anything(new_site):

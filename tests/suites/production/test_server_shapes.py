@@ -88,19 +88,18 @@ def environment(inv):
 
 
 @pytest.fixture
-def confirmed(inv, environment):
+def writer(inv, environment):
     """Write during the test, and check that the master has each confirmed key at its end."""
-    with undo.writing(environment) as keys:
-        undo.wait_for_writes(keys)
-        yield keys
-        undo.wait_for_writes(keys)
+    with undo.writing(environment) as writer:
+        writer.wait_for_more()
+        yield writer
+        writer.wait_for_more()
     wait_for_status(inv)
     with undo.master(environment) as client:
-        assert {*keys} - {*client.keys()} == set()
-        client.delete(*keys)  # the next writer uses the same names
+        writer.assert_nothing_lost(client)
 
 
-def test_reboot_hands_over_before_the_vpn_stops(inv, machines, confirmed):
+def test_reboot_hands_over_before_the_vpn_stops(inv, machines, writer):
     if wait_for_status(inv)["master"] != "redis1":
         succeeded(inv("switchover", "--to", "redis1"))
     shell(machines, "systemctl stop wg-quick@office redis-guard redis", "server1")
@@ -111,7 +110,7 @@ def test_reboot_hands_over_before_the_vpn_stops(inv, machines, confirmed):
 
 
 @pytest.mark.parametrize("names", [*([name] for name in SERVERS), SERVERS], ids="+".join)
-def test_reboot_loses_no_write(inv, machines, confirmed, names):
+def test_reboot_loses_no_write(inv, machines, writer, names):
     reboot(machines, *names)
     wait_for_status(inv)
 
@@ -144,7 +143,7 @@ def test_rules_that_would_block_a_peer_are_reverted(inv, machines, prefix):
     succeeded(inv("up"))
 
 
-def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, confirmed):
+def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, writer):
     for name in SERVERS:
         shell(
             machines, f"{COPY} /var/lib/redis /srv/new; mount --bind /srv/new /var/lib/redis", name
@@ -159,13 +158,13 @@ def test_all_servers_move_to_disks_that_hide_their_files(inv, machines, confirme
 
 
 def test_older_data_raise_the_alarm_and_block_no_write(inv, machines, environment):
-    with undo.writing(environment) as keys:
+    with undo.writing(environment) as writer:
         for name in SERVERS:
             shell(machines, f"{COPY} /var/lib/redis /srv/old; sed -i s/new/old/ /etc/fstab", name)
         pause_until(now_s() + 15)
         reboot(machines, *SERVERS)
         wait_for_status(inv, "has resumed with older data")
-        undo.wait_for_writes(keys)
+        writer.wait_for_more()
     succeeded(inv("heal", "--acknowledge"))
     succeeded(inv("status"))
 

@@ -146,7 +146,7 @@ def lose_masters_machine(machines, *sets):
         provider.restore_power(machine)
         machines.environment.node(*machine).close()
         assert master not in [wait_ready(shared)["master"] for shared in sets]
-    return max(writes.pause_s for writes in writers)
+    return max(writes.longest_pause_s for writes in writers)
 
 
 def test_list_has_each_changing_task():

@@ -38,7 +38,7 @@ def team(machines: Machines, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         team.install()
         yield team
     finally:
-        team.application.ends.set()
+        team.application.stop()
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ def rotate(team: Team, operator: Operator, *options: str) -> None:
     assert first.status == 0 or "may still use old passwords" in first.error, first.err
     team.require_access()
     team.hand_out(operator)
-    team.application.require_writes()
+    team.application.wait_for_more(2)
     if first.status:
         team.run(operator, "secrets.rotate", *options)
 

@@ -15,11 +15,11 @@ from tests.contract.inv import Inv
 from tests.suites.support.killed_command import (
     TEMPORARY,
     TIMEOUT_S,
-    confirmed_writes,
     is_changed,
     journal_entries,
     kill_when,
 )
+from tests.suites.support.writes_under_load import confirmed_writes
 
 KINDS = {
     ("up",): "provision",

@@ -14,11 +14,11 @@ from redis_ha.nodes.environment import Environment, opened
 from redis_ha.nodes.tls import TlsPhase
 from tests.contract.inv import Inv
 from tests.suites.support.killed_command import (
-    confirmed_writes,
     has_entries,
     journal_entries,
     kill_when,
 )
+from tests.suites.support.writes_under_load import confirmed_writes
 
 LOSES_WRITES = "sentinel-failover"
 # A change of access runs once for each of 60 entries

@@ -2,22 +2,14 @@
 
 import json
 import subprocess
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from pathlib import Path
+from collections.abc import Callable
+from contextlib import suppress
 
-from redis_ha.cluster.reading import query
-from redis_ha.drill import checks
-from redis_ha.drill import run as drill_run
-from redis_ha.drill.clients import CONFIRMED
-from redis_ha.drill.load import Workload
 from redis_ha.journal import FOLDER, Change
 from redis_ha.nodes.environment import Environment
 from redis_ha.recover import KINDS, Place
-from redis_ha.wait import now_s, wait_until
+from redis_ha.wait import wait_until
 
-LOAD = 0.1
-"""The load as a share of the full load: these tests measure no time."""
 TIMEOUT_S = 60.0
 TEMPORARY = {"restart"}
 """Changes that usually end by themselves: a restarted service comes back."""
@@ -66,29 +58,3 @@ def kill_when(process: subprocess.Popen[str], condition: Condition) -> bool:
     process.kill()
     process.communicate()
     return process.returncode < 0
-
-
-@contextmanager
-def confirmed_writes(
-    environment: Environment, file: Path, *, may_lose: bool = False, share: float = LOAD
-) -> Iterator[Workload]:
-    """Write during the block; check afterwards that no confirmed write is lost.
-
-    Args:
-        may_lose: the block loses writes by design, because it promotes a replica that lacks some.
-    """
-    with Workload(environment, file, confirmations=1, share=share) as load:
-        load.wait_warm()
-        yield load
-        end_s = now_s()
-        next_write = load.wait_for(
-            lambda history: history.acknowledged_after(end_s, {CONFIRMED}), "a write", TIMEOUT_S
-        )
-    assert next_write
-    environment = environment.with_secrets()  # the block may have changed them
-    snapshot = query.read_snapshot(environment)
-    remaining = drill_run.find_remaining(environment, snapshot, load)
-    keys = remaining.survivors[str(snapshot.master)]
-    writes = checks.account_for(load.history.writes(CONFIRMED), keys)
-    assert writes.acknowledged >= checks.ENOUGH
-    assert writes.lost == 0 or may_lose, writes

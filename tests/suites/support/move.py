@@ -1,7 +1,6 @@
 """A source server with writers, and a new set of local nodes that moves in from it."""
 
 import fnmatch
-import itertools
 import os
 import pty
 import re
@@ -9,8 +8,6 @@ import shlex
 import signal
 import subprocess
 import sys
-import threading
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -28,6 +25,7 @@ from tests.contract import inv as inv_module
 from tests.contract.inv import Inv
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import NODES, succeeded
+from tests.suites.support.writer import Writer
 
 PASSWORD = "source-password-0123456789"
 PORT, SENTINEL_PORT = 6399, 26399
@@ -156,34 +154,9 @@ def watched(source: SourceServer) -> Iterator[redis.Redis]:
             process.kill()
 
 
-@dataclass
-class Writes:
-    """The keys that the source has acknowledged, and the time of the last one."""
-
-    keys: list[str] = field(default_factory=list)
-    last_s: float = 0.0
-
-
-@contextmanager
-def writing(source: SourceServer, pause_s: float = 0.005) -> Iterator[Writes]:
-    """Write new keys to the source during the block, and keep trying after errors."""
-    writes, stop = Writes(), threading.Event()
-
-    def write() -> None:
-        with source.client() as client:
-            for number in itertools.takewhile(lambda _: not stop.wait(pause_s), itertools.count()):
-                with suppress(redis.RedisError):
-                    client.set(f"write:{number}", number)
-                    writes.keys.append(f"write:{number}")
-                    writes.last_s = time.monotonic()
-
-    thread = threading.Thread(target=write)
-    thread.start()
-    try:
-        yield writes
-    finally:
-        stop.set()
-        thread.join()
+def writing(source: SourceServer, pause_s: float = 0.005) -> Writer:
+    """Write to the source. It may have no replica, so its own reply confirms a write."""
+    return Writer(source.client, interval_s=pause_s, wait_ms=0)
 
 
 @dataclass(frozen=True)
@@ -210,10 +183,9 @@ class NewSet:
             return bool(client.exists(key))
         return False
 
-    def missing(self, writes: Writes, name: str = "") -> int:
-        assert writes.keys
+    def missing(self, writer: Writer, name: str = "") -> int:
         with self.client(name) as client:
-            return len(writes.keys) - client.exists(*writes.keys)
+            return writer.count_lost(client)
 
     def writable_nodes(self) -> list[str]:
         with self.environment() as environment:

@@ -2,11 +2,8 @@
 
 import json
 import shutil
-from contextlib import contextmanager
-from dataclasses import dataclass, field
-from itertools import pairwise
-from secrets import token_hex
-from threading import Event, Thread
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass
 
 import redis
 from redis.backoff import NoBackoff
@@ -15,10 +12,10 @@ from redis.retry import Retry
 from redis_ha import inventory, state
 from redis_ha.concurrency import for_each
 from redis_ha.optional.proxy.role import Proxy
-from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv
 from tests.suites.support import FILES
 from tests.suites.support.machines import NAME, Machines
+from tests.suites.support.writer import Writer
 
 NAMED = """\
 extends = "{base}"
@@ -31,27 +28,6 @@ nodes = [
     {{ name = "redis3", sentinels = [2{port}] }},
 ]
 """
-
-
-@dataclass
-class Writes:
-    """The time of each confirmed write by its key, and all errors."""
-
-    confirmed: dict = field(default_factory=dict)
-    errors: list = field(default_factory=list)
-
-    @property
-    def pause_s(self):
-        return max(later - earlier for earlier, later in pairwise(self.confirmed.values()))
-
-    def wait_for_more(self):
-        count = len(self.confirmed) + 3
-        wait_until(
-            lambda: len(self.confirmed) > count,
-            show=lambda _: str(self.errors[-1:]),
-            what="writes are confirmed",
-            timeout_s=60,
-        )
 
 
 @dataclass
@@ -89,18 +65,12 @@ class SharedSet:
     @contextmanager
     def writing(self):
         """Write during the block, and check that the set has each confirmed write afterwards."""
-        writes, ended = Writes(), Event()
         with self.client() as client:
-            thread = Thread(target=_write, args=(client, writes, ended))
-            thread.start()
-            try:
-                writes.wait_for_more()
-                yield writes
-                writes.wait_for_more()
-            finally:
-                ended.set()
-                thread.join()
-            assert client.exists(*writes.confirmed) == len(writes.confirmed)
+            with Writer(lambda: nullcontext(client), interval_s=0.05, wait_ms=10_000) as writer:
+                writer.wait_for_more(4)
+                yield writer
+                writer.wait_for_more(4)
+            writer.assert_nothing_lost(client)
 
     def footprint(self):
         """Return the files, processes and firewall rules of the set, by machine."""
@@ -123,15 +93,3 @@ class SharedSet:
         assert writes.errors == []
         for name, lines in self.footprint().items():
             assert lines == before[name]
-
-
-def _write(client, writes, ended):
-    while not ended.wait(0.05):
-        key = token_hex(8)
-        try:
-            if client.pipeline(transaction=False).set(key, 1).wait(1, 10_000).execute()[1]:
-                writes.confirmed[key] = now_s()
-            else:
-                writes.errors.append("not confirmed")
-        except redis.RedisError as error:
-            writes.errors.append(str(error))

@@ -4,10 +4,9 @@ import json
 import re
 import shutil
 import subprocess
-import threading
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from itertools import count
 from pathlib import Path
 
 import redis
@@ -21,10 +20,10 @@ from redis_ha.monitor import credentials
 from redis_ha.nodes import Node
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.provision.access.firewall import RULES
-from redis_ha.wait import wait_until
 from tests.contract.inv import Result
 from tests.contract.places import Checkout, copy_checkout
 from tests.suites.support.machines import JUMP, NODE, Machines
+from tests.suites.support.writer import Writer
 
 NAME = "production"
 CONFIG = "/etc/redis/redis.conf"
@@ -118,65 +117,36 @@ def succeeded(result: Result) -> Result:
     return result
 
 
-class Application(threading.Thread):
+class Application(Writer):
     """Writes through a new connection each time, with the login that it was last given."""
 
     def __init__(self, addresses: Collection[str]) -> None:
-        super().__init__(daemon=True)
+        super().__init__(self._master, interval_s=0.4, keeps_connection=False)
         self.sentinels = [(address, 26379) for address in addresses]
         self._login: dict[str, str] = {}
-        self.confirmed: list[str] = []
-        self.last_error = ""
-        self.pause, self.ends = threading.Lock(), threading.Event()
 
     def configure(self, folder: Path) -> None:
         password = json.loads((folder / "secrets.json").read_text())["user_app"]
         ca = (folder / "certificates/ca.crt").read_text()
         self._login = {"username": "app", "password": password, "ssl_ca_data": ca}
 
-    def run(self) -> None:
-        for number in count():
-            if self.ends.wait(0.4):
-                return
-            with self.pause:
-                self._write(f"write:{number}")
-
-    def _write(self, key: str) -> None:
-        try:
-            if self.send(("SET", key, "1"), ("WAIT", "1", "1000"))[-1]:
-                self.confirmed.append(key)
-        except (redis.RedisError, OSError) as error:
-            self.last_error = str(error)
-
-    def send(self, *commands: tuple[str, ...]) -> list[object]:
+    @contextmanager
+    def _master(self) -> Iterator[redis.Redis]:
         options = {**self._login, "ssl": True, "socket_timeout": 3, "retry": None}
         sentinel = Sentinel(self.sentinels, sentinel_kwargs=options, **options)
         master = sentinel.master_for("mymaster")
         try:
-            pipeline = master.pipeline(transaction=False)
-            for command in commands:
-                pipeline.execute_command(*command)
-            return list(pipeline.execute())
+            yield master
         finally:
             for client in (master, *sentinel.sentinels):
                 client.connection_pool.disconnect()
 
-    def require_writes(self) -> None:
-        """Fail unless two more writes are confirmed: the first may have begun earlier."""
-        enough = len(self.confirmed) + 2
-        wait_until(
-            lambda: (len(self.confirmed), self.last_error),
-            accept=lambda seen: seen[0] >= enough,
-            what="the application writes",
-            timeout_s=60,
-        )
-
     def require_all_writes(self) -> None:
         """Fail unless it still writes, and the master has all its confirmed writes."""
-        self.require_writes()
-        with self.pause:
-            assert self.send(("EXISTS", *self.confirmed)) == [len(self.confirmed)]
-            print(f"all {len(self.confirmed)} confirmed writes are there")  # noqa: T201
+        self.wait_for_more(2)
+        with self.pause, self._master() as client:
+            self.assert_nothing_lost(client)
+        print(f"all {len(self.confirmed)} confirmed writes are there")  # noqa: T201
 
 
 class Team:
@@ -244,7 +214,7 @@ class Team:
 
     def require_access(self) -> None:
         """Fail if the application or the monitor is locked out."""
-        self.application.require_writes()
+        self.application.wait_for_more(2)
         watched = credentials.read(self.folder / "services.json").open("monitor")
         assert query.read_snapshot(watched).master
 

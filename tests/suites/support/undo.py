@@ -2,19 +2,18 @@
 
 import itertools
 import re
-import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 import redis
 
 from redis_ha.backup import history
 from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client
-from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import wait_until
 from tests.suites.support.local_set import LocalSet
+from tests.suites.support.writer import Writer
 
 NETWORK, DATABASE = 202, 3
 OLD = {f"old:{number}": "value" for number in range(2000)}
@@ -27,35 +26,10 @@ def master(environment: Environment) -> Iterator[redis.Redis]:
         yield client
 
 
-@contextmanager
-def writing(environment: Environment) -> Iterator[list[str]]:
-    """Write to whichever server accepts it; yield the keys that a replica has confirmed."""
-    confirmed: list[str] = []
-    ends, numbers = threading.Event(), itertools.count()
-
-    def write() -> None:
-        for node in itertools.cycle(environment.redis_nodes):
-            with suppress(redis.RedisError, RedisHaError), redis_client(environment, node) as one:
-                while not ends.wait(0.01):
-                    key = f"new:{next(numbers)}"
-                    commands = one.pipeline(transaction=False).select(DATABASE).set(key, "value")
-                    if commands.wait(1, 500).execute()[-1]:
-                        confirmed.append(key)
-            if ends.is_set():
-                return
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        yield confirmed
-    finally:
-        ends.set()
-        writer.join()
-
-
-def wait_for_writes(confirmed: list[str]) -> None:
-    count = len(confirmed) + 20
-    wait_until(lambda: len(confirmed) > count, what="confirmed writes", timeout_s=60)
+def writing(environment: Environment) -> Writer:
+    """Write to whichever server accepts it."""
+    nodes = itertools.cycle(environment.redis_nodes)
+    return Writer(lambda: redis_client(environment, next(nodes), database=DATABASE))
 
 
 def rewrite(environment: Environment) -> None:
@@ -82,16 +56,16 @@ def undo_a_flush(nodes: LocalSet) -> str:
     """Return the time of the flush."""
     environment = nodes.environment
     wait_for_history(environment)
-    with writing(environment) as confirmed:
+    with writing(environment) as writer:
         with master(environment) as client:
             client.mset(OLD)
-            wait_for_writes(confirmed)
+            writer.wait_for_more()
             client.flushdb()
             assert client.set("old:0", "new value", nx=True)
-        wait_for_writes(confirmed)
+        writer.wait_for_more()
         rewrite(environment)
         nodes.fail_over()
-        wait_for_writes(confirmed)
+        writer.wait_for_more()
         record = nodes.run("history", "--json").record
         (flush,) = record["deletions"]  # the drill has deleted its keys too
         assert record["uncertain"] == []
@@ -100,8 +74,8 @@ def undo_a_flush(nodes: LocalSet) -> str:
         result = nodes.run("restore", "--without", flush["id"], "--yes")
         assert re.search(r"replaced or deleted.* 1 +old:0", result.out)
         assert run_ids(environment) == processes
-        wait_for_writes(confirmed)
+        writer.wait_for_more()
     with master(environment) as client:
-        assert {*OLD, *confirmed} - {*client.keys()} == set()
+        assert {*OLD, *writer.confirmed} - {*client.keys()} == set()
         assert client.mget("old:0", "old:1") == ["new value", "value"]
     return str(flush["time"])

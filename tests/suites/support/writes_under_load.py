@@ -1,11 +1,15 @@
 """Run an action while clients write, and compare their writes with the remaining keys."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 from redis_ha import archive, report
 from redis_ha.cluster.changing import wait
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.state import Snapshot
 from redis_ha.drill import run as drill_run
-from redis_ha.drill.checks import Writes, account_for, availability
+from redis_ha.drill.checks import ENOUGH, Writes, account_for, availability
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload, load_share
@@ -40,7 +44,33 @@ def under_load(
         action()
         end_s = now_s()
         assert load.wait_for(lambda history: history.acknowledged_after(end_s), "a write", 30)
-    snapshot = wait.wait_healthy(environment)
+    return _account_for(environment, wait.wait_healthy(environment), load)
+
+
+@contextmanager
+def confirmed_writes(
+    environment: Environment, file: Path, *, may_lose: bool = False, share: float = 0.1
+) -> Iterator[Workload]:
+    """Write during the block; check afterwards that no confirmed write is lost.
+
+    Args:
+        may_lose: the block loses writes by design, because it promotes a replica that lacks some.
+    """
+    with Workload(environment, file, confirmations=1, share=share) as load:
+        load.wait_warm()
+        yield load
+        end_s = now_s()
+        next_write = load.wait_for(
+            lambda history: history.acknowledged_after(end_s, {CONFIRMED}), "a write", 60
+        )
+    assert next_write
+    environment = environment.with_secrets()  # the block may have changed them
+    writes = _account_for(environment, query.read_snapshot(environment), load)
+    assert writes.acknowledged >= ENOUGH
+    assert writes.lost == 0 or may_lose, writes
+
+
+def _account_for(environment: Environment, snapshot: Snapshot, load: Workload) -> Writes:
     remaining = drill_run.find_remaining(environment, snapshot, load)
     return account_for(load.history.writes(CONFIRMED), remaining.survivors[str(snapshot.master)])
 

@@ -1,0 +1,33 @@
+"""The writer of the suites, on a real master and replica."""
+
+import pytest
+
+from redis_ha.wait import wait_until
+from tests.php.servers import redis_pair
+from tests.suites.support.writer import Writer
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def pair(tmp_path):
+    with redis_pair(tmp_path) as pair:
+        yield pair
+
+
+def test_lost_write_is_found(pair):
+    with Writer(lambda: pair.master.client) as writer:
+        writer.wait_for_more()
+    with pair.master.client as client:
+        writer.assert_nothing_lost(client)
+        client.delete(writer.confirmed[0])
+        with pytest.raises(AssertionError, match=r"1 of \d+ confirmed writes are lost"):
+            writer.assert_nothing_lost(client)
+
+
+def test_check_fails_if_no_replica_has_confirmed_a_write(pair):
+    pair.replica.stop()
+    with Writer(lambda: pair.master.client, wait_ms=10) as writer:
+        wait_until(lambda: writer.errors, what="a write fails", timeout_s=30)
+    with pair.master.client as client, pytest.raises(AssertionError, match="no write was"):
+        writer.assert_nothing_lost(client)
