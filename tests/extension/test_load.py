@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 import redis
 
+from redis_ha.cluster.judging import memory
 from redis_ha.providers import local
 from redis_ha.wait import wait_until
 from tests.extension.releases import earlier_release, printed_by
@@ -160,7 +161,7 @@ def test_a_page_costs_less_than_with_typo3s_backend(
     time_limit(ours.processor_ms("cached"), 1.05 * meters["TYPO3"].processor_ms("cached"))
 
 
-def test_no_page_of_a_full_cache_is_stale(site: Path, master: Master) -> None:
+def test_no_page_of_a_full_cache_is_stale_and_no_warning_is_due(site: Path, master: Master) -> None:
     """Each of two threads reads and edits its own stories. Each variant is a cache entry."""
 
     def visit(stories: range) -> int:
@@ -172,6 +173,7 @@ def test_no_page_of_a_full_cache_is_stale(site: Path, master: Master) -> None:
             page = web.user().load(chance.choice(paths[story]))
             assert texts[story] in page
             renderings.add(made(page))
+            assert memory.fixed_share(client.info("everything")) < memory.WARN_SHARE
         return len(renderings)
 
     with pool(site, printed=master.printed("HEAD")) as web, master.server.client as client:

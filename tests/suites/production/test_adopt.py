@@ -29,7 +29,7 @@ from redis_ha.provision.files import DATA, read_configs
 from redis_ha.templates import scripts
 from redis_ha.wait import now_s, wait_until
 from tests.contract.inv import Inv, Result, run
-from tests.suites.support.machines import NODE
+from tests.suites.support.machines import NODE, check_late_disk
 from tests.suites.support.move import advised
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
@@ -330,6 +330,10 @@ class TestSetOfAnotherTool:
         path = machines.inv.inventory
         path.write_text(path.read_text().replace("[hosts]\n", '[hosts]\nallow = ["restart"]\n'))
         ok(machines.inv("restart", "--confirm", NAME))
+        assert_keys(servers)
+
+    def test_redis_waits_for_its_disk(self, machines: Machines, servers: Environment) -> None:
+        check_late_disk(machines.inv)
         assert_keys(servers)
 
     def test_set_fails_over_after_leave(self, machines: Machines, servers: Environment) -> None:

@@ -7,7 +7,6 @@ import pytest
 
 from redis_ha.nodes import audit
 from redis_ha.ports import own_address
-from redis_ha.wait import wait_until
 from tests.contract.inv import Inv
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import (
@@ -15,6 +14,7 @@ from tests.suites.support.machines import (
     PASSWORD,
     USER,
     Machines,
+    check_late_disk,
     container,
     docker,
     machines,
@@ -102,19 +102,8 @@ def test_allowed_drill_loses_no_write(inv: Inv) -> None:
     assert result.status == 0, result.err
 
 
-def test_redis_waits_for_its_disk_however_late(inv: Inv, machines: Machines) -> None:
-    shell(machines, "systemctl stop redis; cp -a /var/lib/redis /srv/disk")
-    shell(machines, "echo '/srv/disk /var/lib/redis none bind,nofail' >>/etc/fstab")
-    shell(machines, "systemctl daemon-reload; systemctl restart redis-guard redis-sentinel")
-    shell(machines, "! systemctl start redis")
-    assert "redis3: the data disk is not mounted at /var/lib/redis" in inv("status").error
-    wait_until(
-        lambda: int(shell(machines, "systemctl show --property=NRestarts --value redis")) > 5,
-        what="more attempts than systemd's default limit",
-        timeout_s=60,
-    )
-    shell(machines, "mount /var/lib/redis")
-    wait_for_status(inv)
+def test_redis_waits_for_its_disk_however_late(inv: Inv) -> None:
+    check_late_disk(inv)
 
 
 def test_firewall_admits_a_second_address(inv: Inv, machines: Machines) -> None:

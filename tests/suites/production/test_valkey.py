@@ -7,7 +7,15 @@ import pytest
 from redis_ha import state
 from tests.contract.inv import Inv
 from tests.suites.support.local_set import succeeded
-from tests.suites.support.machines import NAME, machines, reboot, repack, shell, wait_for_status
+from tests.suites.support.machines import (
+    NAME,
+    check_late_disk,
+    machines,
+    reboot,
+    repack,
+    shell,
+    wait_for_status,
+)
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
@@ -87,6 +95,7 @@ def test_named_set_runs_beside_it_and_is_left(inv, machines):
         shutil.copy(state.folder(NAME, "hosts") / "known_hosts", named.folder)
         succeeded(named("up"))
         assert succeeded(named("status")).out.count("Valkey 8.") == 3
+        check_late_disk(named)
         succeeded(named("leave", "--yes"))
         shell(machines, f"systemctl restart redis-{name}-server redis-{name}-sentinel")
     finally:

@@ -195,9 +195,9 @@ def enter_servers(reader: Reader, machines: Machines, tables: str = "") -> None:
     shutil.copy(state.folder(NAME, "hosts") / "known_hosts", folder)
 
 
-def install_release(inv: Inv, root: Path) -> None:
-    """Run `up` of 0.7.0, from a checkout in an empty folder."""
-    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", "f7bfd72a"))
+def install_release(inv: Inv, root: Path, commit: str = "f7bfd72a") -> None:
+    """Run `up` of a release, by default 0.7.0, from a checkout in an empty folder."""
+    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", commit))
     subprocess.run(("tar", "-xC", root), input=archive, check=True)
     places.make_venv(root)
     (root / ".state").symlink_to(state.STATE)
@@ -239,3 +239,28 @@ def wait_for_status(inv: Inv, text: str = "") -> dict[str, Any]:
     result = poll(lambda: inv("status", "--json"), accept=is_expected, timeout_s=180, interval_s=2)
     assert is_expected(result), result.err
     return result.record
+
+
+def check_late_disk(inv: Inv) -> None:
+    """Move the data of a node to a disk, and mount it only after many refused starts."""
+
+    def run(command: str) -> str:
+        return node.run("bash", "-ec", command, sudo=True).stdout
+
+    with opened(str(inv.inventory), inv.provider) as environment:
+        node = environment.redis_nodes[-1]
+        data, disk = node.layout.data, f"/srv/{node.layout.prefix}"
+        unit = node.processes.named("redis").unit
+        run(f"systemctl stop {unit}; cp -a {data} {disk}")
+        run(f"echo '{disk} {data} none bind,nofail' >>/etc/fstab; systemctl daemon-reload")
+        node.units.restart("guard")
+        node.units.restart("sentinel")
+        run(f"! systemctl start {unit}")
+        assert f"{node.name}: the data disk is not mounted at {data}" in inv("status").error
+        wait_until(
+            lambda: int(run(f"systemctl show --property=NRestarts --value {unit}")) > 5,
+            what="more attempts than systemd's default limit",
+            timeout_s=60,
+        )
+        run(f"mount {data}")
+    wait_for_status(inv)

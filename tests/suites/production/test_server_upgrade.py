@@ -1,0 +1,39 @@
+"""Production servers of the previous release, with TLS and a proxy, are upgraded under a writer."""
+
+import pytest
+
+from redis_ha.nodes.environment import opened
+from tests.suites.support.local_set import succeeded
+from tests.suites.support.machines import JUMP, install_release, machines, wait_for_status
+from tests.suites.support.neighbours import SharedSet
+from tests.suites.support.undo import run_ids
+
+__all__ = ["machines"]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
+
+RELEASE = "cbc22b4a"
+TABLES = """
+[access]
+tls = true
+
+[[nodes]]
+name = "app1"
+address = "{address}"
+roles = ["proxy"]
+"""
+
+
+def test_upgrade_loses_no_write_and_restarts_no_redis(machines, tmp_path):
+    machines.accept_host_keys()
+    inv = machines.inventory(TABLES.format(address=machines.addresses[JUMP]))
+    install_release(inv, tmp_path, RELEASE)
+    with (
+        opened(str(inv.inventory), inv.provider) as environment,
+        SharedSet(machines, inv).writing() as writer,
+    ):
+        before = run_ids(environment)
+        succeeded(inv("up"))
+        assert run_ids(environment) == before
+    print(f"{len(writer.confirmed)} confirmed writes; errors: {writer.errors}")  # noqa: T201
+    assert wait_for_status(inv)["warnings"] == []
+    assert " 0 changed" in succeeded(inv("provision")).out
