@@ -117,6 +117,7 @@ def quarter_of_a_core(pid: int) -> Iterator[None]:
     group.mkdir()
     try:
         (group / ("cpu.cfs_quota_us" if is_v1 else "cpu.max")).write_text("25000")
+        (group / ("cpu.shares" if is_v1 else "cpu.weight")).write_text("10000")  # and no less
         (group / "cgroup.procs").write_text(str(pid))
         yield
     finally:

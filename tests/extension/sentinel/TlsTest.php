@@ -55,7 +55,7 @@ final class TlsTest extends TestCase
 
     public function testForkedWorkersDisturbNeitherTheConnectionNorTheLockOfTheirParent(): void
     {
-        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        $tls = self::trust();
         $settings = ['server' => '127.0.0.1:' . self::$port, 'password' => self::PASSWORD, 'tls' => $tls] + RedisSet::PATIENT;
 
         self::assertSame('', run_worker('readInForks', $settings));
@@ -64,7 +64,7 @@ final class TlsTest extends TestCase
 
     public function testAPersistentConnectionIsReusedOnlyWithTheSameOptionsAndAuthority(): void
     {
-        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        $tls = self::trust();
         $settings = ['server' => '127.0.0.1:' . self::$port, 'password' => self::PASSWORD, 'persistent' => true] + RedisSet::PATIENT;
         $loginsAfterRequest = static function (array $tls) use ($settings): int {
             [$statistics] = (new Client(new Settings(...$settings, tls: $tls)))->run([['INFO', 'commandstats']]);
@@ -84,7 +84,7 @@ final class TlsTest extends TestCase
 
     public function testACertificateOfAKnownAuthorityIsAccepted(): void
     {
-        $client = $this->client(['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example']);
+        $client = $this->client(self::trust());
 
         self::assertSame([true, 'value'], $client->run([['SET', 'name', 'value'], ['GET', 'name']], 1));
     }
@@ -104,7 +104,7 @@ final class TlsTest extends TestCase
 
     public function testAServerWithoutTlsIsAcceptedOnlyIfTlsIsOptional(): void
     {
-        $tls = ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+        $tls = self::trust();
         foreach ([self::$port, self::$redis->port] as $port) {
             self::assertSame([true], $this->client($tls + ['optional' => true], $port)->run([['PING']]));
         }
@@ -138,6 +138,20 @@ final class TlsTest extends TestCase
         }
     }
 
+    public function testACallThatWaitsContinuesTheHandshakeOfAnEarlierCall(): void
+    {
+        $relay = proc_get_status(self::$relay)['pid'];
+
+        $this->assertLateConnectionIsKept($relay, 'the TLS handshake timed out', connectS: 0.2);
+    }
+
+    public function testACallThatWaitsSkipsTheLateRepliesOfAnEarlierLogin(): void
+    {
+        [$info] = $this->client(self::trust())->run([['INFO', 'server']]);
+
+        $this->assertLateConnectionIsKept((int) explode('process_id:', $info)[1], 'does not answer in time', readS: 0.2);
+    }
+
     public function testAWrongAuthorityStopsOnlyItsOwnSiteAndStaysInTheMessage(): void
     {
         foreach (range(1, 2) as $_) {
@@ -149,16 +163,41 @@ final class TlsTest extends TestCase
             }
         }
 
-        $other = $this->client(['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example']);
+        $other = $this->client(self::trust());
         self::assertSame([true], $other->run([['PING']]));
     }
 
+    /** Freeze a process during a call that does not wait. The next call must use the same socket. */
+    private function assertLateConnectionIsKept(int $process, string $error, float $connectS = 30.0, float $readS = 30.0): void
+    {
+        $client = $this->client(self::trust(), connectS: $connectS, readS: $readS);
+        posix_kill($process, SIGSTOP);
+        try {
+            $client->run([['PING']]);
+            self::fail('a frozen server answers');
+        } catch (Unavailable $failure) {
+            self::assertStringContainsString($error, $failure->getMessage());
+        } finally {
+            posix_kill($process, SIGCONT);
+        }
+        $streams = array_keys(get_resources('stream'));
+
+        self::assertSame(['second'], $client->run([['ECHO', 'second']], waitS: 30.0));
+        self::assertSame([], array_diff(array_keys(get_resources('stream')), $streams));
+    }
+
+    /** @return array<string, string> */
+    private static function trust(): array
+    {
+        return ['cafile' => self::$folder . '/certificate.pem', 'peer_name' => 'redis.example'];
+    }
+
     /** @param array<string, mixed>|bool $tls */
-    private function client(array|bool $tls, ?int $port = null, float $connectS = 30.0): Client
+    private function client(array|bool $tls, ?int $port = null, float $connectS = 30.0, float $readS = 30.0): Client
     {
         $port ??= self::$port;
 
-        $limits = ['connectTimeoutS' => $connectS, 'readTimeoutS' => 30.0];
+        $limits = ['connectTimeoutS' => $connectS, 'readTimeoutS' => $readS];
 
         return new Client(new Settings(...$limits, server: "127.0.0.1:{$port}", password: self::PASSWORD, tls: $tls));
     }

@@ -40,11 +40,17 @@ final class Client
     /** The first page that finds a hung master waits for the probe too, so it has to be short. */
     private const PROBE_S = 0.3;
 
+    /** How long a late connection is kept. After a longer outage, TCP's backoff would make it slower than a new one. */
+    private const LATE_S = 2.0;
+
     /** Pass it as `waitS` to wait out a failover. It ends `failoverWaitS` after the start of an outage. */
     public readonly Deadline $deadline;
     public readonly Sentinels $sentinels;
     public readonly Breaker $breaker;
     private ?Connection $connection = null;
+    /** A connection whose setup was too slow for a call that does not wait, such as the read of a cache before a session. */
+    private ?Connection $late = null;
+    private float $lateSince = 0.0;
     private ?Address $address = null;
     private Replication $replication;
     private float $checkedAt = 0.0;
@@ -131,7 +137,8 @@ final class Client
                     // Keep the connection: a TLS handshake for each try of each request would overload both machines.
                     $this->checkedAt = 0.0;
                 } else {
-                    $this->close();
+                    $this->giveUp($this->connection, $failure);
+                    $this->connection = null;
                 }
                 if ($silent !== null && !$isWaiting) {
                     // If the server answers a new connection, only the persistent one was dead.
@@ -218,7 +225,8 @@ final class Client
     public function close(): void
     {
         $this->connection?->close();
-        $this->connection = null;
+        $this->late?->close();
+        $this->connection = $this->late = null;
     }
 
     /**
@@ -239,7 +247,7 @@ final class Client
             $this->close();
         }
         $wasIdle = $this->connection !== null && !$isWaiting;
-        $connection = $this->connection ??= $this->open($address, $keepsNew, $isWaiting || $isReplacement, $this->settings->persistent);
+        $connection = $this->connection ??= $this->open($address, $keepsNew, $isWaiting || $isReplacement, isMain: true);
         [$reply] = $connection->run([['INFO', 'replication']], $database, keepsWaiting: $wasIdle || $connection->mayBeStale() ? $keepsOld : $keepsNew);
         $this->breaker->answered($address);
         $master = Replication::parse($reply);
@@ -289,18 +297,25 @@ final class Client
         } while ($leftS > self::FIRST_PAUSE_S && $isWorthWaiting());
     }
 
-    /** @param (Closure(): bool)|null $keepsWaiting */
-    private function open(Address $address, ?Closure $keepsWaiting, bool $ignoresBreaker = false, bool $isPersistent = false): Connection
+    /**
+     * @param (Closure(): bool)|null $keepsWaiting
+     * @param bool $isMain it is for `run()`, not for a subscriber
+     */
+    private function open(Address $address, ?Closure $keepsWaiting, bool $ignoresBreaker = false, bool $isMain = false): Connection
     {
         if (!$ignoresBreaker && !$this->breaker->allows($address)) {
             throw new Unavailable($this->breaker->cause($address));
         }
-        $settings = $this->settings;
-        $timeouts = [$settings->connectTimeoutS, $settings->readTimeoutS];
-        $slot = $isPersistent ? Slot::take($address, $settings->login, $settings->tlsOptions()) : null;
+        $connection = $isMain ? $this->takeLate($address, $keepsWaiting) : null;
         try {
-            return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts, slot: $slot, keepsWaiting: $keepsWaiting);
+            $connection ??= $this->newConnection($address, $isMain && $this->settings->persistent);
+            $connection->continueSetup($keepsWaiting);
+
+            return $connection;
         } catch (Unavailable $failure) {
+            if ($isMain) {
+                $this->giveUp($connection, $failure);
+            }
             // The breaker also stops workers whose connections still work.
             $mayServeOthers = $failure->isFull || (!$failure->isSilent && $this->connection !== null);
             if ($failure->isPassing && !$mayServeOthers) {
@@ -308,6 +323,42 @@ final class Client
             }
             throw $failure;
         }
+    }
+
+    private function newConnection(Address $address, bool $isPersistent): Connection
+    {
+        $settings = $this->settings;
+        $timeouts = [$settings->connectTimeoutS, $settings->readTimeoutS];
+        $slot = $isPersistent ? Slot::take($address, $settings->login, $settings->tlsOptions()) : null;
+
+        return new Connection($address, $settings->login, $settings->tlsOptions(), ...$timeouts, slot: $slot, defersHandshake: true);
+    }
+
+    /** Close a failed connection, unless it is only late: a busy server works on its handshake either way. */
+    private function giveUp(?Connection $connection, Unavailable $failure): void
+    {
+        if ($failure->isSilent && $connection?->canContinueSetup() === true) {
+            [$this->late, $this->lateSince] = [$connection, microtime(true)];
+        } else {
+            $connection?->close();
+        }
+    }
+
+    /**
+     * Return the late connection if it suits this call. One that does not wait could not retry if it turns out dead.
+     *
+     * @param (Closure(): bool)|null $keepsWaiting
+     */
+    private function takeLate(Address $address, ?Closure $keepsWaiting): ?Connection
+    {
+        [$late, $this->late] = [$this->late, null];
+        $isRecent = microtime(true) - $this->lateSince < self::LATE_S;
+        if ($late !== null && $isRecent && $late->address->equals($address) && $late->canContinueSetup() && $keepsWaiting?->__invoke()) {
+            return $late;
+        }
+        $late?->close();
+
+        return null;
     }
 
     /**

@@ -48,11 +48,16 @@ final class Connection
     /** It stays true if a fatal error interrupts an exchange. Shutdown functions may then still use this object. */
     private bool $awaitsReplies = false;
     private bool $hasAnswered = false;
+    /** It is a new TLS connection, and its first `run()` has not succeeded yet. */
+    private bool $isInSetup;
+    /** How many replies the last exchange has, and which database it selects. */
+    private int $replyCount = 0;
+    private ?int $nextDatabase = null;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
      * @param Slot|null $slot makes the connection persistent
-     * @param (Closure(): bool)|null $keepsWaiting asked when the TLS handshake is late; true waits a moment longer
+     * @param bool $defersHandshake the caller runs `continueSetup()`
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -63,10 +68,11 @@ final class Connection
         private readonly float $readTimeoutS,
         float $handshakeExtraS = Socket::HANDSHAKE_EXTRA_S,
         ?Slot $slot = null,
-        ?Closure $keepsWaiting = null,
+        bool $defersHandshake = false,
     ) {
         $isPlain = ($tls['optional'] ?? false) === true && $this->answersWithoutTls($connectTimeoutS);
-        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS, $slot, $keepsWaiting);
+        $this->socket = new Socket($address, $isPlain ? null : $tls, $connectTimeoutS, $handshakeExtraS, $slot, $defersHandshake);
+        $this->isInSetup = $tls !== null && !$this->socket->isReused;
         $this->isLoggedIn = $this->socket->isReused || $login->password->isEmpty();
         $this->isReusable = $slot !== null;
         $this->database = $slot === null ? 0 : null;
@@ -111,11 +117,32 @@ final class Connection
         }
         $select = $this->preparation($database);
         $replies = $this->exchange([...$select, ...$commands], $database, $blockS, $keepsWaiting, mayChangeData: $select === []);
+        $this->isInSetup = false;
         if ($this->isReusable) {
             $this->socket->allowReuse();
         }
 
         return array_slice($replies, count($select));
+    }
+
+    /** Return true if its TLS handshake or its first replies are late, and `continueSetup()` can still get them. */
+    public function canContinueSetup(): bool
+    {
+        return $this->isInSetup && !$this->socket->hasReadSinceWrite() && $this->socket->isOpen();
+    }
+
+    /**
+     * Finish the TLS handshake, and skip the replies that were late.
+     *
+     * @param (Closure(): bool)|null $keepsWaiting
+     * @throws Unavailable the server is still silent, or refuses the connection
+     */
+    public function continueSetup(?Closure $keepsWaiting): void
+    {
+        $this->socket->finishHandshake($keepsWaiting);
+        if ($this->awaitsReplies) {
+            $this->receive($keepsWaiting, mayChangeData: false);
+        }
     }
 
     /** Return true if an earlier request has opened it, and it has not answered since. A firewall may have dropped it. */
@@ -160,12 +187,27 @@ final class Connection
             $this->close(); // The write then fails before it sends anything.
         }
         $this->awaitsReplies = true;
-        $replies = [];
-        $left = count($commands);
+        [$this->replyCount, $this->nextDatabase] = [count($commands), $database];
         try {
             // The argument is emptied: PHP 8.1 would show the password in a stack trace.
             $this->socket->write(array_splice($commands, 0), $this->readTimeoutS + $blockS);
-            while ($left-- > 0) {
+        } catch (Unavailable $failure) {
+            $this->isInSetup = false; // A command may be half-sent.
+            throw $mayChangeData ? $failure : self::withoutEffect($failure);
+        }
+
+        return $this->receive($keepsWaiting, $mayChangeData);
+    }
+
+    /**
+     * @param (Closure(): bool)|null $keepsWaiting
+     * @return list<mixed>
+     */
+    private function receive(?Closure $keepsWaiting, bool $mayChangeData): array
+    {
+        $replies = [];
+        try {
+            while (count($replies) < $this->replyCount) {
                 $replies[] = $this->socket->read($keepsWaiting);
                 $this->hasAnswered = true;
             }
@@ -173,12 +215,17 @@ final class Connection
             $this->close();
             throw $this->failure($error, isMaybeDone: $mayChangeData && $replies !== []);
         } catch (Unavailable $failure) {
-            throw $mayChangeData ? $failure : new Unavailable($failure->getMessage(), isSilent: $failure->isSilent);
+            throw $mayChangeData ? $failure : self::withoutEffect($failure);
         }
-        $this->database = $database;
+        $this->database = $this->nextDatabase;
         $this->awaitsReplies = false;
 
         return $replies;
+    }
+
+    private static function withoutEffect(Unavailable $failure): Unavailable
+    {
+        return new Unavailable($failure->getMessage(), isSilent: $failure->isSilent);
     }
 
     /** @return list<list<string>> what has to run before other commands */

@@ -41,11 +41,15 @@ final class Socket
     private float $busyUntil = 0.0;
     /** The first warning of a step of the handshake. Only that one has the cause. */
     private string $warning = '';
+    /** The TLS versions to offer; null once no handshake is due. */
+    private ?int $cryptoMethod = null;
+    private float $handshakeLeftS;
+    private bool $hasReadSinceWrite = false;
 
     /**
      * @param array<string, mixed>|null $tls PHP's SSL context options; null without TLS
      * @param Slot|null $slot makes the connection persistent
-     * @param (Closure(): bool)|null $keepsWaiting asked when the handshake is late; true waits a moment longer
+     * @param bool $defersHandshake the caller runs `finishHandshake()`
      * @throws Unavailable there is no connection
      */
     public function __construct(
@@ -55,7 +59,7 @@ final class Socket
         float $timeoutS,
         float $handshakeExtraS = self::HANDSHAKE_EXTRA_S,
         private ?Slot $slot = null,
-        ?Closure $keepsWaiting = null,
+        bool $defersHandshake = false,
     ) {
         if (!function_exists('stream_socket_client')) {
             throw new Unavailable('PHP cannot connect: remove stream_socket_client from disable_functions', isPassing: false);
@@ -66,9 +70,12 @@ final class Socket
                 fclose($this->stream); // Write nothing: new bytes could complete a half-sent value.
             }
             $this->isReused = $state === self::REUSABLE;
-            $needsHandshake = !$this->isReused && $tls !== null && $address->port !== 0;
-            if ($needsHandshake && !$this->handshake($tls, $timeoutS + $handshakeExtraS, $keepsWaiting)) {
-                throw $this->handshakeFailure();
+            $this->handshakeLeftS = $timeoutS + $handshakeExtraS;
+            if (!$this->isReused && $tls !== null && $address->port !== 0) {
+                $this->cryptoMethod = is_int($tls['crypto_method'] ?? null) ? $tls['crypto_method'] : STREAM_CRYPTO_METHOD_TLS_CLIENT;
+            }
+            if (!$defersHandshake) {
+                $this->finishHandshake();
             }
         } catch (Unavailable $failure) {
             $this->close();
@@ -77,6 +84,34 @@ final class Socket
             restore_error_handler();
         }
         $this->process = System::processId();
+    }
+
+    /**
+     * Run the TLS handshake, if one is due. After a timeout, another call continues it.
+     *
+     * @param (Closure(): bool)|null $keepsWaiting asked when the handshake is late; true waits a moment longer
+     * @throws Unavailable it is late, or has failed
+     */
+    public function finishHandshake(?Closure $keepsWaiting = null): void
+    {
+        if ($this->cryptoMethod === null) {
+            return;
+        }
+        set_error_handler($this->noteWarning(...));
+        try {
+            if (!$this->handshake($this->cryptoMethod, $keepsWaiting)) {
+                throw $this->handshakeFailure();
+            }
+            $this->cryptoMethod = null;
+        } finally {
+            restore_error_handler();
+        }
+    }
+
+    /** Return true if any part of a reply to the last commands has been read. */
+    public function hasReadSinceWrite(): bool
+    {
+        return $this->hasReadSinceWrite;
     }
 
     /**
@@ -107,6 +142,7 @@ final class Socket
             throw new Unavailable("{$this->address}: the connection is closed");
         }
         stream_set_chunk_size($this->stream, self::IN_USE);
+        $this->hasReadSinceWrite = false;
         $now = microtime(true);
         $this->busyUntil = max($this->busyUntil, $now + $largeBytes / self::BYTES_PER_S);
         $this->setTimeout($timeoutS + $this->busyUntil - $now);
@@ -195,23 +231,21 @@ final class Socket
      *
      * Only the wait for the server counts, not the time that a busy web server needs for its own part.
      *
-     * @param array<string, mixed> $tls
      * @throws Unavailable the server does not answer in time
      */
-    private function handshake(#[SensitiveParameter] array $tls, float $leftS, ?Closure $keepsWaiting): bool
+    private function handshake(int $method, ?Closure $keepsWaiting): bool
     {
-        $method = is_int($tls['crypto_method'] ?? null) ? $tls['crypto_method'] : STREAM_CRYPTO_METHOD_TLS_CLIENT;
         stream_set_blocking($this->stream, false);
         while (($result = $this->continueHandshake($method)) === 0) {
-            if ($leftS <= 0 && ($keepsWaiting === null || !$keepsWaiting())) {
+            if ($this->handshakeLeftS <= 0 && ($keepsWaiting === null || !$keepsWaiting())) {
                 throw new Unavailable("{$this->address}: the TLS handshake timed out", isSilent: true);
             }
-            $waitS = $leftS > 0 ? min($leftS, self::POLL_S) : self::POLL_S;
+            $waitS = $this->handshakeLeftS > 0 ? min($this->handshakeLeftS, self::POLL_S) : self::POLL_S;
             [$readable, $none, $start] = [[$this->stream], null, microtime(true)];
             if (!function_exists('stream_select') || stream_select($readable, $none, $none, 0, (int) ($waitS * 1e6)) === false) {
                 System::sleep(0.001); // select() takes no descriptor above 1023.
             }
-            $leftS -= min(microtime(true) - $start, $waitS);
+            $this->handshakeLeftS -= min(microtime(true) - $start, $waitS);
         }
 
         return $result && stream_set_blocking($this->stream, true);
@@ -253,9 +287,11 @@ final class Socket
     {
         $line = (string) @fgets($this->stream);
         while ($line === '' || $line[-1] !== "\n") {
+            $this->hasReadSinceWrite = $this->hasReadSinceWrite || $line !== '';
             $this->extendTimeout($keepsWaiting);
             $line .= @fgets($this->stream);
         }
+        $this->hasReadSinceWrite = true;
 
         return $line;
     }
