@@ -161,7 +161,7 @@ def run_module(
 
     def run(_: Node) -> Result:
         with interrupt.resumable():
-            return run_python(node, "-B", folder, module, on_line=on_line)
+            return run_python(node, folder, module, on_line=on_line)
 
     with node.upload(_program(request)) as folder:
         return for_each([node], run)[node.name]

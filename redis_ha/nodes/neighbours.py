@@ -82,10 +82,13 @@ class Registration:
 _JSON = TypeAdapter(Registration)
 
 
-def read_sets(node: Node) -> dict[str, Registration]:
-    """Return all sets of a machine by their instance, including the node's own."""
+def read_sets(node: Node, *, with_own: bool = True) -> dict[str, Registration]:
+    """Return the sets of a machine by their instance."""
     names = facts.listing(node, "ls", INSTANCES)
-    layouts = [*map(Layout.of, ("", *filter(INSTANCE.fullmatch, names)))]
+    instances = ("", *filter(INSTANCE.fullmatch, names))
+    layouts = [Layout.of(name) for name in instances if with_own or name != node.layout.instance]
+    if not layouts:
+        return {}
     paths = (FILE, guard.RELEASE, *TRACES)
     texts = node.read(*(layout.path(path) for layout in layouts for path in paths))
     sets = (
@@ -107,8 +110,9 @@ def _parse(instance: str, texts: Mapping[str, str | None]) -> Registration | Non
 
 def on_node(environment: Owner, node: Node) -> list[Registration]:
     """Return the other sets of a node. Only existing machines can have any."""
-    sets = read_sets(node) if isinstance(environment.provider, ExistingMachines) else {}
-    return [entry for instance, entry in sets.items() if instance != node.layout.instance]
+    if not isinstance(environment.provider, ExistingMachines):
+        return []
+    return [*read_sets(node, with_own=False).values()]
 
 
 def using(environment: Owner, address: str) -> list[Registration]:

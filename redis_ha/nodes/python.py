@@ -13,8 +13,9 @@ NODE_PYTHON = ("env", "PATH=/usr/local/lib/redis-ha/bin:/usr/bin:/usr/local/bin"
 def run_python(node: Node, *args: str, on_line: OnLine | None = None) -> Result:
     """Run Python as root, and return the result whatever its exit status."""
     python = NODE_PYTHON if node.is_machine else (sys.executable,)
+    # -B: root's compiled modules would keep the login user from removing an upload.
     return node.run(
-        *python, "-I", *args, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
+        *python, "-I", "-B", *args, sudo=True, check=False, timeout_s=TRANSFER_S, on_line=on_line
     )
 
 
