@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+import time
 
 import pytest
 
@@ -102,11 +103,11 @@ def writer(inv, environment):
 def test_reboot_hands_over_before_the_vpn_stops(inv, machines, writer):
     if wait_for_status(inv)["master"] != "redis1":
         succeeded(inv("switchover", "--to", "redis1"))
-    shell(machines, "systemctl stop wg-quick@office redis-guard redis", "server1")
-    log = shell(machines, "journalctl --output=cat --unit=redis-server --lines=60", "server1")
+    journal = f"journalctl --output=cat --since=@{time.time():.3f}"
     reboot(machines, "server1")
-    assert '"held_s": ' in log
     wait_for_status(inv)
+    log = shell(machines, journal, "server1")
+    assert '"held_s": ' in log[: log.index("Stopping wg-quick@office")]
 
 
 @pytest.mark.parametrize("names", [*([name] for name in SERVERS), SERVERS], ids="+".join)
