@@ -18,6 +18,7 @@ from redis_ha.cluster.reading import client as cluster_client
 from redis_ha.cluster.reading.client import connect, send
 from redis_ha.drill.clients import CONFIRMED
 from redis_ha.drill.history import Outcome, Seconds
+from redis_ha.errors import RedisHaError
 from redis_ha.guard.election import CANDIDATE
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -187,7 +188,7 @@ class Timeline:
                     message = channel.get_message(timeout=LISTEN_S)
                     if message and message["type"] == "pmessage":
                         self._record(f"{node.name}:{port}", message["channel"], message["data"])
-            except redis.RedisError:
+            except (redis.RedisError, RedisHaError):
                 self._done.wait(LISTEN_S)
             finally:
                 client.close()
@@ -206,6 +207,8 @@ class Timeline:
                 role = send(client, "ROLE")[0]
             except redis.RedisError as error:
                 role = "unknown" if cluster_client.server_reply(error) else "down"
+            except RedisHaError:  # a lost SSH connection says nothing about the server
+                role = "unknown"
             self._response_s[node.name].append(now_s() - start_s)
             if role != last:
                 self._record(node.name, "role", role)

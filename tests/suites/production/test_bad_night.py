@@ -43,7 +43,7 @@ TASKS = {  # the arguments, and roughly the number of steps
     "provision.guard": ("", 40),
     "failover": (f"--load 0.1 {CONFIRM}", 100),
     "hosts": ("", 8),
-    "write-and-read": ("", 30),
+    "write-and-read": (CONFIRM, 30),
     "secrets.recover": ("", 150),
 }
 LEFT_OUT = {

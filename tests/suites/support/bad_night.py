@@ -18,7 +18,7 @@ from tests.suites.support.machines import JUMP, USER, container, docker
 from tests.suites.support.team import Application, succeeded
 
 SHORT_TIMERS = (sys.executable, "-m", "tests.suites.support.short_timers")
-ALLOW = '["failover", "restart", "restore", "down"]'
+ALLOW = '["failover", "restart", "restore", "down", "write-and-read"]'
 TABLES = '[access]\ntls = true\n[redis]\ndatabases = {}\nmaxmemory = "{}mb"\n'
 ENDS_S = 180
 
