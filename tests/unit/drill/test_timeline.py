@@ -1,5 +1,6 @@
 """Recorded events, phases, and the progress of a round."""
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import astuple, replace
@@ -22,6 +23,8 @@ from redis_ha.drill.timeline import (
     election_events,
     phase_times,
 )
+from redis_ha.errors import Unreachable
+from redis_ha.providers import routes
 from redis_ha.wait import now_s, wait_until
 from tests.unit import builders, resp
 from tests.unit.builders import operation, writes
@@ -247,3 +250,20 @@ def test_fault_counts_as_reverted_unless_its_healing_was_interrupted(
     ):
         raise KeyboardInterrupt
     assert expected in lines[-1]
+
+
+def test_recording_continues_after_a_lost_ssh_connection(tmp_path, monkeypatch):
+    attempts = Counter()
+
+    def connect(address, port, _):
+        attempts[address, port] += 1
+        raise Unreachable("no SSH")
+
+    monkeypatch.setattr(routes, "connect", connect)
+    with Timeline(builders.folders(tmp_path)) as recorder:
+        wait_until(
+            lambda: len(attempts) == 6 and min(attempts.copy().values()) > 1,
+            what="each server is tried again",
+            timeout_s=30,
+        )
+    assert {event.detail for event in recorder.events} == {"unknown"}
