@@ -33,16 +33,17 @@ process_of() { echo "$PROC/$(systemctl show --property=MainPID --value "$@" | so
 
 # require DIR GUARD
 require() {
-	local target in_sandbox
+	local target real in_sandbox
 	[ ${#MOUNTS[@]} -gt 0 ] || return 0
 	for target in "${MOUNTS[@]}"; do
 		is_mounted "$target" && continue
 		echo "Redis must not start: the data disk is not mounted at $target"
 		return 1
 	done
-	# In a container, a later mount does not reach the sandbox of a running guard
-	in_sandbox=$(process_of "$2")/root$1
-	if [[ -d $in_sandbox && ! $in_sandbox -ef $1 ]]; then systemctl try-restart --no-block "$2" || true; fi
+	# In a container, a later mount does not reach the sandbox of a running guard, nor that of this script
+	real=$(realpath -m "$1")
+	in_sandbox=$(process_of "$2")/root$real
+	if [[ -d $in_sandbox && ! $in_sandbox -ef $PROC/1/root$real ]]; then systemctl try-restart --no-block "$2" || true; fi
 }
 
 # report DIR UNIT...

@@ -33,6 +33,17 @@ setup() {
 	[ "$status" -eq 1 ]
 }
 
+@test "the guard restarts only if it sees another folder than the machine" {
+	export PROC=$BATS_TEST_TMPDIR/proc
+	stub mountpoint 'exit 0'
+	stub systemctl 'if [[ $1 == show ]]; then echo 7; else echo "$*"; fi'
+	mkdir -p "$PROC"/{1,7}/root/srv/disk
+	[ "$(bash "$script" require /srv/disk guard)" = "try-restart --no-block guard" ]
+	rm -r "$PROC/7"
+	ln -s 1 "$PROC/7"
+	[ -z "$(bash "$script" require /srv/disk guard)" ]
+}
+
 @test "a link to the disk counts" {
 	ln -s /srv/disk/redis "$BATS_TEST_TMPDIR/data"
 	[ "$(bash "$script" report "$BATS_TEST_TMPDIR/data" redis)" = "unmounted /srv/disk" ]
