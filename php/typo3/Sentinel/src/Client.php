@@ -132,6 +132,7 @@ final class Client
                 $isFinal = !$failure->isPassing || ($isSent && $failure->isMaybeDone && !$repeat);
                 $isWaiting = $failure->isPassing && $mayWait();
                 $silent = $failure->isSilent ? $this->address() : null;
+                $isLateSetup = $this->connection?->canContinueSetup() === true;
                 $isOfOtherConnection = $isConnected && !$isSent && !$failure->isSilent && !$this->breaker->isOpen($connection->address);
                 if ($isOfOtherConnection || ($isWaiting && $failure->hasWrongRole)) {
                     // Keep the connection: a TLS handshake for each try of each request would overload both machines.
@@ -140,7 +141,10 @@ final class Client
                     $this->giveUp($this->connection, $failure);
                     $this->connection = null;
                 }
-                if ($silent !== null && !$isWaiting) {
+                if ($silent !== null && !$isWaiting && $isLateSetup) {
+                    // A new connection has just failed. A probe would only add another handshake.
+                    $this->breaker->failed($silent);
+                } elseif ($silent !== null && !$isWaiting) {
                     // If the server answers a new connection, only the persistent one was dead.
                     $wasIdle = $this->probe($silent, $mayBeStale) && $mayBeStale;
                 }
