@@ -33,7 +33,7 @@ process_of() { echo "$PROC/$(systemctl show --property=MainPID --value "$@" | so
 
 # require DIR GUARD
 require() {
-	local target real in_sandbox
+	local target real in_sandbox on_machine
 	[ ${#MOUNTS[@]} -gt 0 ] || return 0
 	for target in "${MOUNTS[@]}"; do
 		is_mounted "$target" && continue
@@ -43,7 +43,10 @@ require() {
 	# In a container, a later mount does not reach the sandbox of a running guard, nor that of this script
 	real=$(realpath -m "$1")
 	in_sandbox=$(process_of "$2")/root$real
-	if [[ -d $in_sandbox && ! $in_sandbox -ef $PROC/1/root$real ]]; then systemctl try-restart --no-block "$2" || true; fi
+	on_machine=$PROC/1/root$real
+	if [[ -d $in_sandbox && -d $on_machine && ! $in_sandbox -ef $on_machine ]]; then
+		systemctl try-restart --no-block "$2" || true
+	fi
 }
 
 # report DIR UNIT...

@@ -37,7 +37,9 @@ setup() {
 	export PROC=$BATS_TEST_TMPDIR/proc
 	stub mountpoint 'exit 0'
 	stub systemctl 'if [[ $1 == show ]]; then echo 7; else echo "$*"; fi'
-	mkdir -p "$PROC"/{1,7}/root/srv/disk
+	mkdir -p "$PROC/7/root/srv/disk"
+	[ -z "$(bash "$script" require /srv/disk guard)" ] # process 1 cannot be read, which proves nothing
+	mkdir -p "$PROC/1/root/srv/disk"
 	[ "$(bash "$script" require /srv/disk guard)" = "try-restart --no-block guard" ]
 	rm -r "$PROC/7"
 	ln -s 1 "$PROC/7"
