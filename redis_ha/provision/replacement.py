@@ -11,7 +11,7 @@ from functools import partial
 from ipaddress import IPv4Address, ip_address
 
 from redis_ha import state
-from redis_ha.cluster.changing import gate, reachable, restart, wait
+from redis_ha.cluster.changing import gate, reachable, restart, switchover, wait
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import spare
@@ -288,10 +288,13 @@ def _move_master(
 
     Raises:
         NotApplicable: none can become master; nothing was changed.
+        Superseded: a failover followed, so a removed node may be master again.
     """
     log(f"{snapshot.master} is master and will be removed: another node takes over")
     try:
         log(str(reachable.switch_over(previous, _choose_successor(snapshot, removed), log)))
+    except switchover.Superseded:
+        raise  # the inventory can stay as it is
     except RedisHaError as error:
         raise NotApplicable(
             f"{', '.join(sorted(removed))} cannot be removed: {error}; put it back into the "

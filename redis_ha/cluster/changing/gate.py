@@ -289,6 +289,8 @@ def _move_master(
             log(str(reachable.switch_over(environment, None, log)))
         else:
             log(str(switchover.switch_over(environment)))
+    except switchover.Superseded as error:  # the caller looks for the master again
+        log(error.diagnosis.statement)
     except RedisHaError as error:
         if intent.steps.is_repair:
             log(f"{stop.name} restarts without a switchover: {error.diagnosis.statement}")

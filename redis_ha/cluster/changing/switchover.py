@@ -103,6 +103,10 @@ POLL_S = 0.01
 NONE_AGREES = "the Sentinels do not agree on the master"
 
 
+class Superseded(CheckFailed):
+    """A failover has replaced the new master before the switchover ended."""
+
+
 @dataclass(frozen=True)
 class Timing:
     """The times of a switchover, in seconds."""
@@ -184,6 +188,7 @@ def switch_over(
     Raises:
         CheckFailed: the inventory excludes this node, the cluster is not healthy, the replica is
             too far behind or cannot repair its files, or Sentinel refuses; nothing has changed.
+        Superseded: another node is master in the end, perhaps the old one.
         TimedOut: a step took too long; writes are not paused any more.
     """
     if to and not environment.node(to).spec.priority:
@@ -196,9 +201,14 @@ def switch_over(
     saved = persist.read_saved(environment, before)
     try:
         timing = _switch(environment, before, new)
-        wait.wait_healthy(environment)  # after this, Sentinels send no more CONFIG REWRITE
+        after = wait.wait_healthy(environment)  # Sentinels send no more CONFIG REWRITE now
     finally:
         persist.save_role(environment, saved)
+    if after.master != new.name:
+        raise Superseded(
+            f"{new.name} became master, but a failover has replaced it with {after.master}",
+            fix=f"check the load of {new.name}, and repeat the command",
+        )
     cluster_client.disconnect_clients(environment, old_node)  # some may have returned
     switchover = Switchover(old.name, new.name, timing)
     if (recorded := _RECORDED.get()) is not None:

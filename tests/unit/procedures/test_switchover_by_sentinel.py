@@ -6,6 +6,7 @@ import pytest
 
 from redis_ha.cluster.changing import switchover
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.patience import patient
 from redis_ha.errors import CheckFailed
 from tests.unit.procedures.fake.world import Refused
 
@@ -84,3 +85,20 @@ def test_replicaof_is_repeated_after_a_closed_connection(plain, cuts):
     old.execute = close_at_transaction
     switchover.switch_over(plain.environment)
     assert (remaining, plain.master.machine.name, plain.problems()) == ([0], "redis2", [])
+
+
+def stall_new_master(fake):
+    fake.world.actions["redis1 redis CLIENT UNPAUSE"] = lambda: fake.redis("redis2").stall(20)
+
+
+def test_switchover_fails_if_a_failover_brings_the_old_master_back(plain):
+    stall_new_master(plain)
+    with patient(), pytest.raises(CheckFailed, match=r"redis2 became master, .* with redis1"):
+        switchover.switch_over(plain.environment)
+
+
+def test_rolling_restart_switches_again_after_such_a_failover(plain):
+    stall_new_master(plain)
+    plain.restart_rolling()
+    assert any("has replaced it with redis1" in line for line in plain.lines)
+    assert (plain.events.count("redis1 stop redis"), plain.problems()) == (1, [])
