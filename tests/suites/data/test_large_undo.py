@@ -93,6 +93,7 @@ def undo_sessions(folder: Path, keys: int) -> tuple[float, float, float]:
         client.flushdb()
         deletion, sizes = last_deletion(nodes), [0.0]
         with SessionWriter(client, keys) as writes:
+            writes.wait_for_more(1)  # pauses count from the first write
             start_s, start_cpu_s = now_s(), processor_s()
             with nodes.inv.start("restore", "--without", deletion, "--yes") as process:
                 poll(
