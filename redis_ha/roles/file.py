@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -115,4 +115,9 @@ def copies(
 
 def _text(path: Path, topology: Any) -> str:
     del topology
+    return _read_once(path)
+
+
+@cache
+def _read_once(path: Path) -> str:
     return path.read_text(encoding="utf-8")
