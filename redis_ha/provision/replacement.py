@@ -5,7 +5,7 @@ local nodes, the provider stops the processes itself.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from ipaddress import IPv4Address, ip_address
@@ -18,7 +18,7 @@ from redis_ha.cluster.judging import spare
 from redis_ha.cluster.reading import peers, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import CommandFailed, ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.load import restore_inventory
@@ -332,9 +332,16 @@ def finish(environment: Environment, removal: Removal, snapshot: Snapshot, log: 
 
 
 def _is_own(previous: Environment, node: Node) -> bool:
-    """Return True if a machine responds and still belongs to this environment."""
+    """Return True if a machine responds and still belongs to this environment.
+
+    One that does not is forgotten without being stopped, so a failed command gets a second try.
+    A machine on which commands keep failing must not prevent its own replacement.
+    """
+    alone = previous.without(previous.nodes.keys() - {node.name})
     try:
-        return bool(identity.require_own(previous.without(previous.nodes.keys() - {node.name})))
+        with suppress(CommandFailed):
+            return bool(identity.require_own(alone))
+        return bool(identity.require_own(alone))
     except RedisHaError:
         return False
 

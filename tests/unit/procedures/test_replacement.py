@@ -55,6 +55,18 @@ def test_living_machines_stop_and_are_forgotten(empty, install, names):
     assert (fake.events.index(start) < fake.events.index(stop)) == is_needed_for_writes
 
 
+def test_machine_is_stopped_although_its_first_command_fails(fake):
+    up(fake)
+    swap(fake, "redis1")
+    start = fake.save()
+    up(fake)
+    receivers = [command.split()[0] for command in fake.world.node_commands]
+    fake.load(start)
+    fake.world.failing_command = receivers.index("redis1") + 1
+    up(fake)
+    assert (fake.machine("redis1").running, fake.problems()) == ({}, [])
+
+
 def test_dead_master_is_forgotten_and_the_log_says_how_to_keep_it_out(fake):
     up(fake)
     lose(fake, "redis1")
