@@ -260,6 +260,7 @@ def short_busy_threshold(environment: Environment) -> Iterator[None]:
         for node in environment.redis_nodes:
             with redis_client(environment, node) as client:
                 client.config_set("busy-reply-threshold", milliseconds)
+                client.config_rewrite()  # or a restart loads the value that a failover saved
 
     set_threshold(1000)
     yield
