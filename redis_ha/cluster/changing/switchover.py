@@ -201,7 +201,8 @@ def switch_over(
     saved = persist.read_saved(environment, before)
     try:
         timing = _switch(environment, before, new)
-        after = wait.wait_healthy(environment)  # Sentinels send no more CONFIG REWRITE now
+        # The Sentinels may rewrite the servers' files until the set is healthy.
+        after = wait.wait_healthy(environment)
     finally:
         persist.save_role(environment, saved)
     if after.master != new.name:

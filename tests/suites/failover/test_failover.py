@@ -260,7 +260,7 @@ def short_busy_threshold(environment: Environment) -> Iterator[None]:
         for node in environment.redis_nodes:
             with redis_client(environment, node) as client:
                 client.config_set("busy-reply-threshold", milliseconds)
-                client.config_rewrite()  # or a restart loads the value that a failover saved
+                client.config_rewrite()  # a failover may have saved the previous value
 
     set_threshold(1000)
     yield
