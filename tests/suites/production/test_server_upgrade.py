@@ -27,13 +27,9 @@ def test_upgrade_loses_no_write_and_restarts_no_redis(machines, tmp_path):
     machines.accept_host_keys()
     inv = machines.inventory(TABLES.format(address=machines.addresses[JUMP]))
     install_release(inv, tmp_path, RELEASE)
-    with (
-        opened(str(inv.inventory), inv.provider) as environment,
-        SharedSet(machines, inv).writing() as writer,
-    ):
+    with opened(str(inv.inventory), inv.provider) as environment:
         before = run_ids(environment)
-        succeeded(inv("up"))
+        SharedSet(machines, inv).upgrade()
         assert run_ids(environment) == before
-    print(f"{len(writer.confirmed)} confirmed writes; errors: {writer.errors}")  # noqa: T201
     assert wait_for_status(inv)["warnings"] == []
     assert " 0 changed" in succeeded(inv("provision")).out

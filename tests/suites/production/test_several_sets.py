@@ -165,9 +165,7 @@ def test_set_of_0_7_0_gets_no_neighbour_before_its_upgrade(sessions, cache, tmp_
     before = cache.footprint()
     assert "0.8.0" in refusal(cache, "up")
     assert cache.footprint() == before
-    with sessions.writing() as writes:
-        succeeded(sessions.inv("up"))
-    assert writes.errors == []
+    sessions.upgrade()
 
 
 def test_single_set_survives_the_loss_of_a_machine(machines, sessions, single_pauses):

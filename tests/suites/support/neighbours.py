@@ -14,6 +14,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.optional.proxy.role import Proxy
 from tests.contract.inv import Inv
 from tests.suites.support import FILES
+from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import NAME, Machines
 from tests.suites.support.writer import Writer
 
@@ -71,6 +72,13 @@ class SharedSet:
                 yield writer
                 writer.wait_for_more(4)
             writer.assert_nothing_lost(client)
+
+    def upgrade(self):
+        """Run the `up` that upgrades an older release, and check what the client sees."""
+        with self.writing() as writes:
+            succeeded(self.inv("up"))
+        # The proxy reloads its new file, and closes the connection. Only a running write notices.
+        assert writes.errors in ([], ["Connection closed by server."])
 
     def footprint(self):
         """Return the files, processes and firewall rules of the set, by machine."""
