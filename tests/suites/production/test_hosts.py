@@ -17,6 +17,7 @@ from tests.suites.support.machines import (
     check_late_disk,
     container,
     docker,
+    freeze,
     machines,
     shell,
     wait_for_status,
@@ -128,7 +129,7 @@ def test_firewall_admits_a_second_address(inv: Inv, machines: Machines) -> None:
 @pytest.mark.night
 def test_machine_that_is_down_has_one_line(inv: Inv, machines: Machines) -> None:
     down = container(machines.environment, machines.environment.node("server3"))
-    assert docker("pause", down)
+    freeze(down)
     try:
         result = inv("up")
         others = [inv("backup", "--to", str(machines.folder)), inv("provision", "--check")]

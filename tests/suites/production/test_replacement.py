@@ -9,7 +9,7 @@ from redis_ha.cluster.changing import wait
 from redis_ha.nodes.environment import opened
 from redis_ha.wait import now_s
 from tests.suites.support.local_set import succeeded
-from tests.suites.support.machines import JUMP, container, docker, machines
+from tests.suites.support.machines import JUMP, container, docker, freeze, machines
 from tests.suites.support.steps import on_master
 
 __all__ = ["machines"]
@@ -43,7 +43,7 @@ def test_a_living_master_and_a_dead_replica_are_replaced(machines):
             assert not old.run("systemctl", question, unit, check=False).ok
 
     dead = container(machines.environment, machines.environment.node("server4"))
-    assert docker("pause", dead)  # as after a power cut, its connections stay open
+    freeze(dead)  # as after a power cut, its connections stay open
     try:
         inv, log = up(machines, 1, 2, 3)
     finally:

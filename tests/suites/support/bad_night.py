@@ -14,7 +14,7 @@ from redis_ha.nodes import LOOPBACK, audit
 from redis_ha.providers import ssh_keys
 from redis_ha.wait import poll, wait_until
 from tests.contract.inv import COMMAND, environment
-from tests.suites.support.machines import JUMP, USER, container, docker
+from tests.suites.support.machines import JUMP, USER, container, docker, freeze
 from tests.suites.support.team import Application, succeeded
 
 SHORT_TIMERS = (sys.executable, "-m", "tests.suites.support.short_timers")
@@ -149,7 +149,7 @@ class Night:
         with ExitStack() as healing:
             if name == "freeze":
                 target = container(self.machines.environment, node)
-                assert docker("pause", target)
+                freeze(target)
                 healing.callback(docker, "unpause", target)
             elif name == "silence":
                 healing.enter_context(self.line.silenced())

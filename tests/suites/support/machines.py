@@ -123,6 +123,11 @@ def docker(*words: str) -> str:
     return (result.stdout.strip() or "done") if result.returncode == 0 else ""
 
 
+def freeze(container_name: str) -> None:
+    """Pause a container. With cgroups v1, Docker gives up if its processes are slow to stop."""
+    wait_until(lambda: docker("pause", container_name), what="Docker pauses it", timeout_s=60)
+
+
 def project(environment: Environment) -> str:
     """Return the name of the Compose project."""
     provider: Any = environment.provider
