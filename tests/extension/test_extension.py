@@ -12,6 +12,11 @@ from redis_ha.optional.typo3 import extension
 from redis_ha.providers import local
 
 HERE = Path(__file__).parent
+PHP_TESTS = [
+    f"{suite}/{path.name}"
+    for suite in ("sentinel", "typo3")
+    for path in sorted((HERE / suite).glob("*Test.php"))
+]
 LOAD = r"""
 [, $folder] = $argv;
 $package = json_decode(file_get_contents("$folder/composer.json"), true);
@@ -27,14 +32,16 @@ echo new RedisHa\Sentinel\Address('::1', 6379);
 """
 
 
-@pytest.mark.timeout(300)
-def test_the_library_follows_the_master() -> None:
+@pytest.mark.parametrize("file", PHP_TESTS)
+def test_the_library_and_the_extension_pass_their_php_tests(file: str) -> None:
     # The runners of GitHub have PHPUnit 8 in /usr/local/bin, which is too old for these tests.
     phpunit = tool.locate("/usr/bin/phpunit") or tool.locate("phpunit")
     assert phpunit, "no phpunit: apt-get install phpunit"
-    command = ("php", "-d", "apc.enable_cli=1", phpunit, "--configuration", HERE / "phpunit.xml")
+    command = ("php", "-d", "apc.enable_cli=1", phpunit, "--configuration", "phpunit.xml", file)
     environment = os.environ | {"REDIS_HA_SERVER": str(local.locate_server())}
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command, cwd=HERE, env=environment, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
