@@ -183,7 +183,7 @@ def test_ten_deletions_of_200_mb_come_back_without_a_history(
                 process.send_signal(signal.SIGINT)
                 assert re.search(r"at least [\d,]+ keys are done", process.communicate()[1])
             rewrite(environment)
-            assert "an unfinished undo is keeping" in nodes.inv("status").out
+            assert "an unfinished undo holds append-only files" in nodes.inv("status").out
         rewrites = count_rewrites(environment)
         with nodes.inv.start(*command) as process:  # twenty loads take long on a busy machine
             output = process.communicate()
