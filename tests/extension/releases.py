@@ -15,7 +15,8 @@ from tests.php.servers import ADDRESS, Server
 RELEASES = {
     "558b76e": ("typo3", "sentinel/src"),
     **dict.fromkeys(
-        ("98fba64d", "15990acd", "f478fc61", "f7bfd72a", "d2b8be6b", "cbc22b4a"), ("typo3",)
+        ("98fba64d", "15990acd", "f478fc61", "f7bfd72a", "d2b8be6b", "cbc22b4a", "53981d38"),
+        ("typo3",),
     ),
 }
 """Earlier releases, with the folders of their extension below `php`."""

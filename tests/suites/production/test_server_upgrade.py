@@ -11,7 +11,7 @@ from tests.suites.support.undo import run_ids
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
-RELEASE = "cbc22b4a"
+RELEASE = "53981d38"
 TABLES = """
 [access]
 tls = true

@@ -44,6 +44,7 @@ RELEASES = (
     "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
     "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
     "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
+    "53981d3879b55f8d93fb5a188e5ab8ddb65f3950",
 )
 OLD_FILES = (
     OLD_NOTE,

@@ -14,6 +14,7 @@ RELEASES = {
     "0.7.0": "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
     "0.8.0": "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
     "0.9.0": "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
+    "0.10.0": "53981d3879b55f8d93fb5a188e5ab8ddb65f3950",
 }
 
 
