@@ -14,10 +14,19 @@ from . import heir
 from .config import Config
 from .connection import TIMEOUT_S, Connection, exchange
 from .disk import STAY
-from .drain import Drain
+from .drain import ATTEMPTS, Drain, Expired
 from .election import Election
 from .heir import Declined, NotYet
-from .server import DEMOTE, DROP_CLIENTS, DROP_MASTER, DROP_REPLICAS, POLL_S, PROMOTE, OwnServer
+from .server import (
+    DEMOTE,
+    DROP_CLIENTS,
+    DROP_MASTER,
+    DROP_REPLICAS,
+    POLL_S,
+    PROMOTE,
+    UNPAUSE,
+    OwnServer,
+)
 from .survey import Survey, parse_info
 from .system import System
 from .view import ELECTED, HANDING_OVER, ServerView, View
@@ -36,8 +45,6 @@ PAUSE_MS = 1000
 """The timeout of the write pause, so that Redis resumes by itself if the hand-over dies."""
 JOIN_S = 3.0
 """How long a planned hand-over waits for the former replicas to join the new master."""
-UNPAUSE = ("CLIENT", "UNPAUSE")
-"""Also sent to the next master: `monitor` counts it to tell a planned change from a failover."""
 
 
 class HandoverResult(NamedTuple):
@@ -87,6 +94,12 @@ class Handover:
 
     def before_stop(self, wanted: str) -> HandoverResult:
         """Replace a running master without losing any acknowledged write."""
+        for _ in range(ATTEMPTS - 1):
+            with suppress(Expired):  # no role has changed yet, so it can start over
+                return self._attempt_before_stop(wanted)
+        return self._attempt_before_stop(wanted)
+
+    def _attempt_before_stop(self, wanted: str) -> HandoverResult:
         own, system = self._own, self._system
         if not self._config.hands_over:
             raise Declined("the guard's configuration does not enable `sentinel.handover`")
@@ -95,12 +108,13 @@ class Handover:
         self._check_permission()
         with suppress(NotYet):  # find hung peers now, so that later surveys do not wait for them
             heir.before_stop(self._take_survey(TIMEOUT_S), server, wanted)
-        self._drain_proxies(server, wanted)
+        drain = self._hold_connections(server, wanted)
         with ExitStack() as pause:
             with system.lock():  # keeps the guard's loop from acting until there is a new master
                 start_s = self.paused_at_s = self.paused_at_s or system.monotonic()
-                pause.enter_context(self._paused())
-                master, election = self._replace(wanted)
+                paused_until_s = pause.enter_context(self._paused())
+                drain.close(paused_until_s)
+                master, election = self._replace(wanted, drain)
             is_writable = self._announce(master, election)
             self._release_clients()
         if not is_writable:
@@ -113,16 +127,17 @@ class Handover:
             self._retry(lambda: self._check_joined(master, server.replicas), JOIN_S)
         return result
 
-    def _drain_proxies(self, server: ServerView, wanted: str) -> None:
-        """Drain the proxies that listen, after all checks that are possible without a pause."""
+    def _hold_connections(self, server: ServerView, wanted: str) -> Drain:
+        """Begin to drain the proxies, after all checks that are possible without a pause."""
+        drain = Drain(self._config, self._system, self._own.connection)
         with suppress(OSError):  # the hand-over also works without it
-            drain = Drain(self._config.address, self._system, self._own.connection)
-            if not drain.listeners:
-                return
+            if not drain.listeners():
+                return drain
             self._retry(lambda: heir.before_stop(self._take_survey(), server, wanted), CATCH_UP_S)
             self._election()  # declines unless the Sentinels accept vote requests
-            self.paused_at_s = self._system.monotonic()
-            drain.run()
+            self.paused_at_s = self.paused_at_s or self._system.monotonic()
+            drain.hold()
+        return drain
 
     def _check_permission(self) -> None:
         """Raise `Declined` if a command has recently turned the hand-over off for this process."""
@@ -147,24 +162,31 @@ class Handover:
         return Election(self._config, sentinels, heir.votes_needed(view), view.epoch, run_id)
 
     @contextmanager
-    def _paused(self) -> Iterator[None]:
-        """Pause the master's writes for the duration of the block."""
+    def _paused(self) -> Iterator[float]:
+        """Pause the master's writes for the duration of the block; yield when the pause expires."""
+        expiry_s = self._system.monotonic() + PAUSE_MS / 1000
         self._own.connection.call("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
         try:
-            yield
+            yield expiry_s
         finally:
             with suppress(OSError):
                 self._own.connection.call(*UNPAUSE)
 
-    def _replace(self, wanted: str) -> tuple[str, Election]:
+    def _replace(self, wanted: str, drain: Drain) -> tuple[str, Election]:
         """Step down once a replica has all writes, and promote that replica.
 
         The pause may have expired by then, so the offset is checked again after stepping down. If
         the hand-over stops there, the Sentinels still name this server, and its guard resumes it.
         """
         own = self._own
-        self._retry(lambda: heir.before_stop(self._take_survey(), own.read(), wanted), CATCH_UP_S)
+
+        def choose() -> str:
+            drain.check_hold()
+            return heir.before_stop(self._take_survey(), own.read(), wanted)
+
+        self._retry(choose, CATCH_UP_S)
         election = self._election()
+        drain.check_hold()
         own.connection.batch(DEMOTE, DROP_REPLICAS)
         server = own.read()
         if own.has_child:

@@ -39,6 +39,8 @@ DROP_REPLICAS = ("CLIENT", "KILL", "TYPE", "replica")
 DROP_MASTER = ("CLIENT", "KILL", "TYPE", "master")
 DROP_CLIENTS = (("CLIENT", "KILL", "TYPE", "normal"), ("CLIENT", "KILL", "TYPE", "pubsub"))
 """Makes clients look up the master again, and wakes the server's guard."""
+UNPAUSE = ("CLIENT", "UNPAUSE")
+"""Also sent to the next master: `monitor` counts it to tell a planned change from a failover."""
 LOGIN = ("NULL", "auth", "hello")
 """The `cmd` values of a connection that is still logging in, and has not set its name."""
 

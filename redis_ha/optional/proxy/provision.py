@@ -7,6 +7,7 @@ from math import ceil
 from redis_ha.cluster.judging.guards import FULL_PROXY
 from redis_ha.errors import CommandFailed, NotStarted, RedisHaError
 from redis_ha.guard import drain
+from redis_ha.guard.drain import TICK_MS
 from redis_ha.guard.timing import Timing, fenced_lag_s
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
@@ -26,8 +27,6 @@ HAProxy also uses this interval as the connect timeout of a check. With TLS it h
 because a busy master completes a handshake slowly."""
 SLOW_CHECK_MS, TLS_SLOW_CHECK_MS = 250, 1000
 """The interval and the connect timeout of each server's second check."""
-TICK_MS = 100
-"""The unit in which the proxy measures the age of replies."""
 CHOICE_MS = 50
 """The interval at which the proxy decides from the last replies. After a failover it takes the
 clients from the old master, and then gives them to the new one."""
@@ -36,12 +35,9 @@ RETRY_MS = 50
 LATE_MS = 200
 """New connections wait while the master's reply is overdue by more than this. If it hangs, they
 are then not closed with the others."""
-HOLD_MS, CLOSE_MS = 900, 1700
-"""How long each message of a planned hand-over holds new connections. The second has to last until
-a check has seen the master step down."""
 LISTENER_CHECKS = (70, 110)
-"""The lifetimes of the two subscriptions to these messages, in check intervals. Renewing them
-replaces a dead connection, and takes one interval."""
+"""The lifetimes of the two subscriptions to a guard's messages, in check intervals. Renewing
+them replaces a dead connection, and takes one interval."""
 CONNECT_MS, TLS_CONNECT_MS = 500, 15_000
 """The connect timeout. Without TLS, a connection to a lost machine soon gives up, and waits for the
 next master. With TLS it includes the handshake: if a busy proxy abandoned and repeated many
@@ -133,8 +129,8 @@ def times(topology: Inventory, *, has_tls: bool) -> Mapping[str, object]:
         "master_ticks": ceil((master_ms + silence_ms) / TICK_MS),
         "busy_ticks": ceil((slow_master_ms + patience_ms) / TICK_MS),
         "sentinel_ticks": ceil((slow_check_ms + lost_check_ms + silence_ms) / TICK_MS),
-        "hold_ticks": HOLD_MS // TICK_MS,
-        "close_ticks": CLOSE_MS // TICK_MS,
+        "hold_ticks": ceil((topology.table(Proxy).drain_ms + drain.HOLD_MARGIN_MS) / TICK_MS),
+        "close_ticks": drain.CLOSE_MS // TICK_MS,
         "listeners_ms": [count * check_ms for count in LISTENER_CHECKS],
         # After an outage, a new check is answered sooner than one that TCP has to retransmit.
         "reply_ms": round(timing.short_stall_s * 1000) or silence_ms,

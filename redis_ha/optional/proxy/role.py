@@ -8,6 +8,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, Field
 
 from redis_ha import roles
+from redis_ha.guard.config import DEFAULT_DRAIN_MS
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.layout import DEFAULT_LAYOUT
@@ -67,6 +68,9 @@ class Proxy:
     idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
     """Closes idle connections after this many seconds, including subscribers and blocking
     commands. Without it, they stay open for 24 days, which is HAProxy's longest timeout."""
+    drain_ms: Annotated[int, Field(ge=0, le=2000)] = DEFAULT_DRAIN_MS
+    """How long requests in progress get to finish before a planned change of master. New
+    connections wait meanwhile, so their timeout must be longer."""
     php_sessions: bool = False
     """Installs redis-ha's session handler beside each proxy, for your own PHP sites."""
 

@@ -9,6 +9,7 @@ import pytest
 
 from redis_ha.cluster.changing import wait
 from redis_ha.guard import drain
+from redis_ha.guard.server import client_fields
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import servers
 from tests.suites.support import applications
@@ -103,6 +104,25 @@ def test_a_handover_that_dies_delays_new_connections_briefly(bare: BareProxy, ti
     assert_closed(connection)
     assert min(held_s, closed_s) > 0.7
     time_limit(held_s + closed_s, 3)
+
+
+def test_key_names_cannot_imitate_the_messages(bare: BareProxy) -> None:
+    channel = drain.CHANNEL + bare.address("redis1")
+    words = ("message", channel, drain.CLOSE)
+    message = "*3\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
+    connection = bare.client()
+    with bare.redis("redis1") as master:
+        subscribers = wait_until(
+            lambda: master.send("CLIENT", "LIST", "TYPE", "pubsub").splitlines(),
+            what="the proxy listens",
+            timeout_s=30,
+        )
+        listener = client_fields(subscribers[-1])["id"]
+        master.send("CLIENT", "TRACKING", "ON", "REDIRECT", listener, "BCAST")
+        for key in (drain.CLOSE, message, f"\r\n{message}"):
+            master.send("SET", key, "value")
+        pause_until(now_s() + STALL_S)
+    assert connection.send("PING") == "PONG"
 
 
 def test_a_minority_of_sentinels_changes_nothing(bare: BareProxy) -> None:

@@ -1,11 +1,12 @@
 """Each check of a hand-over and of its election, with the event against which it protects."""
 
+import re
 from ast import literal_eval
 
 import pytest
 
 from redis_ha.guard.disk import STAY
-from redis_ha.guard.drain import LISTENER
+from redis_ha.guard.drain import LISTENER, REPLIES_S
 from redis_ha.guard.handover import STAY_S
 from tests.unit.guard.simulation import faults
 
@@ -13,6 +14,7 @@ pytestmark = pytest.mark.slow
 
 DEMOTE, PROMOTE, JOIN = "REPLICAOF 127.0.0.1 0; CLIENT", "REPLICAOF NO ONE", "REPLICAOF 10"
 VOTE, HELLO = r"IS-MASTER-DOWN-BY-ADDR \S+ 6379 [1-9]", "PUBLISH"
+DRAIN_STEPS = ("drain.* hold", "drain.* close", DEMOTE)
 both_kinds = pytest.mark.parametrize("begin", [faults.crash, faults.hand_over])
 
 
@@ -52,10 +54,55 @@ def hand_over_with_a_proxy(bench):
     return outcome(bench, old)
 
 
-def test_proxies_are_drained_before_the_pause(bench):
+def messages(bench):
+    return [re.search("hold|close", one.text)[0] for one in bench.sent(bench.nodes[0], "drain")]
+
+
+def test_proxies_close_connections_only_while_writes_are_paused(bench):
+    old = bench.nodes[0]
+    pauses = [bench.before(old, step, lambda: old.redis.is_paused) for step in DRAIN_STEPS]
     assert "declined" not in hand_over_with_a_proxy(bench)
-    packets = bench.sent(bench.nodes[0], "drain|PAUSE|KILL")
-    assert [packet.text.split()[-1] for packet in packets[:3]] == ["hold", "close", "WRITE"]
+    assert pauses == [[False], [True], [True]]
+    pause, close = bench.sent(old, "CLIENT PAUSE")
+    assert close.at_s - pause.at_s >= REPLIES_S
+
+
+def test_closing_does_not_lengthen_the_pause(bench):
+    old = bench.nodes[0]
+    ends = [bench.before(old, step, lambda: old.redis.paused_until_s) for step in DRAIN_STEPS[1:]]
+    hand_over_with_a_proxy(bench)
+    assert ends[1] == pytest.approx(ends[0], abs=0.01)
+
+
+@pytest.mark.parametrize(
+    ("command", "stall_s"), [("TYPE normal", 4), ("CLIENT PAUSE", 0.6)], ids=["hold", "pause"]
+)
+def test_it_holds_again_if_the_hold_or_the_pause_has_run_out(bench, command, stall_s):
+    bench.world.is_idle = True
+    old = bench.nodes[0]
+    bench.before(old, DRAIN_STEPS[0], lambda: bench.before(old, command, stall_s=stall_s))
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    assert messages(bench) == ["hold", "hold", "close"]
+
+
+@pytest.mark.parametrize("command", ["LIST ID proxy", "SENTINEL SENTINELS"])
+def test_it_drains_again_if_the_clients_may_have_returned(bench, command):
+    old = bench.nodes[0]
+    bench.before(old, DRAIN_STEPS[1], lambda: bench.before(old, command, stall_s=4))
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    assert messages(bench) == ["hold", "close"] * 2
+
+
+def test_it_declines_after_the_second_stall_and_closes_nothing(bench):
+    old = bench.nodes[0]
+
+    def stall(then=lambda: None):
+        bench.before(old, "CLIENT PAUSE", then, stall_s=4)
+
+    stall(then=stall)
+    assert "took too long" in hand_over_with_a_proxy(bench)
+    assert not bench.sent(old, "close|KILL")
+    assert not old.redis.is_paused
 
 
 def test_lagging_replicas_stop_it_before_the_drain(bench):
