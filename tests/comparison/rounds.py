@@ -120,7 +120,13 @@ def measure(running: RunningSet, row: Row, number: int) -> Result:
         changes=changes,
         unconfirmed_s=(unconfirmed_s,) if changes or unconfirmed_s else (),
         given_up=sum(event.kind == NO_GOOD_REPLICA for event in timeline.events),
+        unanswered=count_unanswered(clients.history.writes(KEEPER), keys),
     )
+
+
+def count_unanswered(writes: Iterable[Operation], keys: Iterable[str]) -> int:
+    """Return how many writes have run, although their client got no reply."""
+    return len({write.key for write in writes if not write.acknowledged}.intersection(keys))
 
 
 def _changes_of_master(writes: Iterable[Operation]) -> int:

@@ -43,6 +43,7 @@ SILENT_MASTER = Terms(limit_s=SHIPPED.down_after_s + 1.3, gain_s=0.5)
 CUT_OFF = Terms(cuts_off=True)
 DRILL_TERMS = {
     "sentinel-failover": Terms(may_lose=True),
+    **dict.fromkeys(("switchover", "rolling-restart"), Terms(is_planned=True)),
     **dict.fromkeys(("hang", "power"), SILENT_MASTER),
     "partition": replace(SILENT_MASTER, cuts_off=True),
     **dict.fromkeys(("partition-groups", "partition-in", "partition-out"), CUT_OFF),

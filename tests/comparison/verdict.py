@@ -28,6 +28,7 @@ class Result:
         unconfirmed_s: for each round with such a change, the time whose unconfirmed writes are
             lost.
         given_up: the number of failovers that a Sentinel has given up for lack of a good replica.
+        unanswered: the writes without `WAIT` that ran without a reply. A retry would repeat them.
     """
 
     pause_s: float
@@ -37,6 +38,7 @@ class Result:
     changes: int = 0
     unconfirmed_s: tuple[float, ...] = ()
     given_up: int = 0
+    unanswered: int = 0
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,7 @@ class Terms:
         may_lose: an operator forces a failover while the master takes writes.
         cuts_off: a partition separates the master. The faster failover replaces it before a short
             partition ends, so unconfirmed writes have their own limit, not that of Sentinel alone.
+        is_planned: every write that runs must get its reply.
     """
 
     limit_s: float = NEVER
@@ -58,6 +61,7 @@ class Terms:
     may_wait: bool = False
     may_lose: bool = False
     cuts_off: bool = False
+    is_planned: bool = False
 
 
 @dataclass(frozen=True)
@@ -81,6 +85,7 @@ def combined(rounds: Sequence[Result]) -> Result:
         changes=sum(result.changes for result in rounds),
         unconfirmed_s=tuple(lost_s for result in rounds for lost_s in result.unconfirmed_s),
         given_up=sum(result.given_up for result in rounds),
+        unanswered=sum(result.unanswered for result in rounds),
     )
 
 
@@ -88,6 +93,8 @@ def harms(row: Comparison) -> Iterator[str]:
     """Yield what the guards must not do, however busy the machine is."""
     if row.guarded.lost and not row.terms.may_lose:
         yield f"{row.guarded.lost} confirmed writes are lost"
+    if row.guarded.unanswered and row.terms.is_planned:
+        yield f"{row.guarded.unanswered} writes ran without a reply"
     if row.guarded.pause_s == NEVER:
         yield "the set does not recover"
     if row.guarded.is_stranded and not row.plain.is_stranded:
@@ -124,9 +131,9 @@ def _unconfirmed_losses(row: Comparison, slack: float) -> Iterator[str]:
 def table(rows: Sequence[Comparison]) -> str:
     """Return a table in Markdown, with two lines for each fault."""
     lines = [
-        "| fault | set | pause | lost | unconfirmed | changes | errors "
+        "| fault | set | pause | lost | unconfirmed | unanswered | changes | errors "
         "| a kept connection writes again |",
-        "|---|---|---:|---:|---:|---:|---|---|",
+        "|---|---|---:|---:|---:|---:|---:|---|---|",
     ]
     for row in rows:
         lines.append(f"| {row.name} | guards | {cells(row.guarded)} |")
@@ -138,5 +145,5 @@ def cells(result: Result) -> str:
     pause = "no end" if result.pause_s == NEVER else f"{result.pause_s:.1f}"
     errors = ", ".join(f"`{kind}`" if kind.isupper() else kind for kind in sorted(result.errors))
     unconfirmed = f"{median(result.unconfirmed_s or [0]):.1f}"
-    figures = (pause, str(result.lost), unconfirmed, str(result.changes))
+    figures = (pause, str(result.lost), unconfirmed, str(result.unanswered), str(result.changes))
     return " | ".join((*figures, errors or "none", "no" if result.is_stranded else "yes"))

@@ -2,8 +2,10 @@
 
 import pytest
 
+from redis_ha.drill.history import Operation, Outcome
 from redis_ha.faults import FAULTS
 from tests.comparison import verdict
+from tests.comparison.rounds import count_unanswered
 from tests.comparison.rows import NOT_COMPARED, ROWS
 from tests.comparison.verdict import NEVER, Comparison, Result, Terms
 from tests.unit.docs.pages import page
@@ -32,6 +34,13 @@ CASES = {
     "no recovery": (Terms(may_wait=True), Result(NEVER), Result(3, lost=1), "does not recover"),
     "a loss": (Terms(), Result(3, lost=2), Result(3, lost=9), "2 confirmed writes are lost"),
     "a loss by force": (Terms(may_lose=True), Result(3, lost=2), Result(3, lost=9), None),
+    "no reply in a failure": (Terms(), Result(3, unanswered=1), Result(3), None),
+    "no reply in a planned change": (
+        Terms(is_planned=True),
+        Result(3, unanswered=2),
+        Result(3, unanswered=2),
+        "2 writes ran without a reply",
+    ),
     "a stranded client": (Terms(), STRANDED, Result(3), "never writes again"),
     "a client that Sentinel strands too": (Terms(), STRANDED, STRANDED, None),
 }
@@ -67,11 +76,17 @@ def test_median_hides_no_harm() -> None:
     assert verdict.combined([Result(1), Result(NEVER), Result(2)]).pause_s == NEVER
 
 
+def test_write_is_unanswered_if_it_has_failed_and_the_master_has_it() -> None:
+    outcomes = {"answered": Outcome.ACKNOWLEDGED, "ran": Outcome.FAILED, "dropped": Outcome.FAILED}
+    writes = [Operation("keeper", key, 0, 1, outcomes[key], "redis1", None) for key in outcomes]
+    assert count_unanswered(writes, ["answered", "ran"]) == 1
+
+
 def test_table_has_a_line_for_each_set() -> None:
     plain = Result(NEVER, 40, frozenset({"closed", "READONLY"}), is_stranded=True)
     assert verdict.table([Comparison("`kill`", Terms(), losing(1.24), plain)]).splitlines()[2:] == [
-        "| `kill` | guards | 3.0 | 0 | 1.2 | 1 | none | yes |",
-        "| | plain | no end | 40 | 0.0 | 0 | `READONLY`, closed | no |",
+        "| `kill` | guards | 3.0 | 0 | 1.2 | 0 | 1 | none | yes |",
+        "| | plain | no end | 40 | 0.0 | 0 | 0 | `READONLY`, closed | no |",
     ]
 
 
