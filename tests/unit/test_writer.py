@@ -31,3 +31,13 @@ def test_check_fails_if_no_replica_has_confirmed_a_write(pair):
         wait_until(lambda: writer.errors, what="a write fails", timeout_s=30)
     with pair.master.client as client, pytest.raises(AssertionError, match="no write was"):
         writer.assert_nothing_lost(client)
+
+
+@pytest.mark.parametrize("number", [0, -1], ids=["repeated", "without a reply"])
+def test_unanswered_write_is_found(pair, number):
+    with Writer(lambda: pair.master.client) as writer:
+        writer.wait_for_more()
+    with pair.master.client as client:
+        assert writer.count_unanswered(client) == 0
+        client.rpush(*client.keys("numbers:*"), number)
+        assert writer.count_unanswered(client) == 1

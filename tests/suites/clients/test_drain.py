@@ -1,12 +1,13 @@
-"""Behind the proxy, a planned change only delays short requests, and a rewrite slows no change."""
+"""Behind the proxy, a planned change runs each write once, and only delays short requests."""
 
 import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
-from itertools import product
+from contextlib import ExitStack, closing, contextmanager, suppress
+from itertools import chain, count, product
 from pathlib import Path
 from signal import SIGKILL
+from threading import Event
 
 import pytest
 import redis
@@ -17,17 +18,18 @@ from redis_ha.guard import drain
 from redis_ha.guard.heir import YOUNG_S
 from redis_ha.guard.server import has_child
 from redis_ha.nodes.environment import Environment
+from redis_ha.roles import guard
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.servers import SERVERS
 from tests.suites.conftest import SUMMARY
-from tests.suites.support import short_requests
+from tests.suites.support import interrupted_handover, short_requests
 from tests.suites.support.applications import ACCESS, PROXY_NODE
 from tests.suites.support.local_set import LocalSet, started
-from tests.suites.support.proxy_writers import Connection
+from tests.suites.support.proxy_writers import Connection, answered_writes
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
-NETWORK = 118
+NETWORK, LONG_DRAIN_NETWORK = 118, 228
 SETS = list(product((SERVERS[0], SERVERS[-1]), ACCESS))
 REWRITE_S, KEYS = 6, 100
 
@@ -79,6 +81,7 @@ def rewriting(environment: Environment) -> Iterator[None]:
         return not any(has_child(one.info) for one in (*servers.masters, *servers.replicas))
 
     with through_proxy(environment) as client:
+        client.send("FLUSHDB")  # each key prolongs the rewrite
         for number in range(KEYS):
             client.send("SET", f"key{number}", "value")
     pause_until(now_s() + YOUNG_S + 1)
@@ -99,6 +102,62 @@ def test_short_requests_see_only_a_delay(nodes, programs, rounds, limit):
         nodes.run("restart", "--rolling")
     assert requests.errors == []
     limit(requests.longest_s, 0.7)
+
+
+def test_no_write_runs_without_its_reply(nodes, rounds):
+    with answered_writes(nodes.environment) as writers:
+        for _ in range(rounds):
+            assert switchover.switch_over(nodes.environment).timing.by_handover
+            writers[0].wait_for_more()
+        nodes.run("restart", "--rolling")
+
+
+def test_transactions_scripts_and_blocking_pops_get_their_replies(nodes):
+    """Each job that the producers know of reaches the worker once, and no other does."""
+    environment, numbers, has_ended = nodes.environment, count(), Event()
+
+    def transaction(client: Connection) -> str:
+        client.send("MULTI")
+        client.send("RPUSH", "jobs", job := str(next(numbers)))
+        client.send("EXEC")
+        return job
+
+    def script(client: Connection) -> str:
+        code = "redis.call('RPUSH', KEYS[1], ARGV[1]) return ARGV[1]"
+        return client.send("EVAL", code, "1", "jobs", str(next(numbers)))
+
+    def pop(client: Connection) -> str:
+        return client.send("BLPOP", "jobs", "1").removeprefix("jobs ")
+
+    def repeat(command) -> list[str]:
+        jobs = []
+        while not has_ended.is_set():
+            with suppress(OSError), through_proxy(environment) as client:
+                while not has_ended.is_set():
+                    jobs += command(client).split()
+        return jobs
+
+    with ThreadPoolExecutor() as pool, ExitStack() as stack:
+        stack.callback(has_ended.set)
+        pushed, popped = pool.map(repeat, (transaction, script)), pool.map(repeat, (pop, pop))
+        for _ in range(5):
+            nodes.run("switchover")
+        write(environment)
+    with through_proxy(environment) as client:
+        waiting = client.send("LRANGE", "jobs", "0", "-1").split()
+        client.send("DEL", "jobs")
+    assert sorted(chain(*pushed)) == sorted(chain(*popped, waiting)) != []
+
+
+@pytest.mark.parametrize("step", interrupted_handover.PROXY_STEPS)
+def test_frozen_handover_cuts_no_request_when_it_wakes(nodes, programs, step):
+    environment = nodes.environment
+    master = environment.node(wait.wait_settled(environment).master)
+    with short_requests.running(programs, environment) as requests, answered_writes(environment):
+        with interrupted_handover.frozen(Path(master.path(guard.CONFIG)), step):
+            pause_until(now_s() + 4)
+        assert wait.wait_healthy(environment).master != master.name
+    assert requests.errors == []
 
 
 @pytest.mark.parametrize("command", ["INCR writes", "BLPOP nothing 0"])
@@ -149,3 +208,14 @@ def test_switchover_during_a_rewrite_leaves_no_direct_client_hanging(nodes):
             switchover.switch_over(environment)
             with pytest.raises(redis.ConnectionError):
                 connection.can_read(timeout=0.1)
+
+
+def test_longer_drain_lets_requests_of_a_second_finish(tmp_path, programs, time_limit):
+    tables = f"{PROXY_NODE}[proxy]\ndrain_ms = 1500\n"
+    with started(tmp_path / "long-drain.toml", LONG_DRAIN_NETWORK, tables) as nodes:
+        time_limit(switchover.switch_over(nodes.environment).timing.held_s, 1)  # no request waits
+        with short_requests.running(programs, nodes.environment, request_ms=1000) as requests:
+            for _ in range(5):
+                assert switchover.switch_over(nodes.environment).timing.by_handover
+                requests.wait_for_more()
+    assert requests.errors == []

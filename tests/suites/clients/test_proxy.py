@@ -29,6 +29,7 @@ from tests.suites.support.proxy_writers import (
     NEW,
     Connection,
     ProxyRecord,
+    answered_writes,
     forwarded,
     writing,
 )
@@ -149,16 +150,34 @@ def test_the_proxy_follows_a_switchover(
     assert record.written_to_old_master() == []
 
 
+def test_switchovers_run_no_write_without_its_reply(environment: Environment) -> None:
+    with answered_writes(environment) as writers:
+        for _ in range(3):
+            switchover.switch_over(environment)
+            writers[0].wait_for_more()
+
+
+def reboot_three_masters(environment: Environment) -> None:
+    for _ in range(3):
+        master = environment.node(str(wait.wait_settled(environment).master))
+        restart_by_systemd(environment, master, "reboot")
+        assert wait.wait_healthy(environment).master != master.name
+
+
+@pytest.mark.night
+@pytest.mark.only_on("docker", "vagrant", reason="local nodes cannot reboot")
+def test_reboots_run_no_write_without_its_reply(environment: Environment) -> None:
+    with answered_writes(environment):
+        reboot_three_masters(environment)
+
+
 @pytest.mark.night
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes cannot reboot")
 def test_reboots_of_the_master_only_delay_short_requests(
     environment: Environment, save_record: SaveRecord, tmp_path: Path
 ) -> None:
     with short_requests.running(short_requests.install(tmp_path), environment) as requests:
-        for _ in range(3):
-            master = environment.node(str(wait.wait_settled(environment).master))
-            restart_by_systemd(environment, master, "reboot")
-            assert wait.wait_healthy(environment).master != master.name
+        reboot_three_masters(environment)
     save_record("proxy", {"reboot_s": requests.longest_s}, f"reboots: {requests.longest_s:.2f} s")
     assert requests.errors == []
 

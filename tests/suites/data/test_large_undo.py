@@ -43,6 +43,9 @@ class SessionWriter(Writer):
         self._keys, self.count = keys, 0
         self.sessions: dict[str, str] = {}
 
+    def push_number(self, client: redis.Redis) -> None:
+        """Add no list: its own counter shows a repeated write."""
+
     def queue_write(self, pipeline: Pipeline) -> str:
         key, value = f"session:{self.count * 7919 % self._keys}", str(self.count)
         pipeline.set(key, value).incr("visits")

@@ -100,7 +100,7 @@ def writer(inv, environment):
         writer.assert_nothing_lost(client)
 
 
-def test_reboot_hands_over_before_the_vpn_stops(inv, machines, writer):
+def test_reboot_hands_over_before_the_vpn_stops(inv, machines, environment, writer):
     if wait_for_status(inv)["master"] != "redis1":
         succeeded(inv("switchover", "--to", "redis1"))
     journal = f"journalctl --output=cat --since=@{time.time():.3f}"
@@ -108,6 +108,8 @@ def test_reboot_hands_over_before_the_vpn_stops(inv, machines, writer):
     wait_for_status(inv)
     log = shell(machines, journal, "server1")
     assert '"held_s": ' in log[: log.index("Stopping wg-quick@office")]
+    with undo.master(environment) as client:
+        assert writer.count_unanswered(client) == 0
 
 
 @pytest.mark.parametrize("names", [*([name] for name in SERVERS), SERVERS], ids="+".join)

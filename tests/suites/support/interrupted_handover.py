@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from redis_ha.guard import main
+from redis_ha.guard.drain import Drain
 from redis_ha.guard.election import Election
 from redis_ha.guard.handover import Handover
 from redis_ha.nodes import is_stopped
@@ -22,6 +23,11 @@ STEPS = {
     "announcement": (Handover, "_release_clients"),
 }
 """The method that follows each step."""
+PROXY_STEPS = {
+    "hold": (Drain, "_requests"),
+    "pause before close": (Drain, "close"),
+    "close": (Handover, "_replace"),
+}
 LIMIT_S = 90
 
 
@@ -44,11 +50,13 @@ def frozen(config: Path, step: str) -> Iterator[None]:
 
 if __name__ == "__main__":
     config, step, name = sys.argv[1:]
-    method = getattr(*STEPS[step])
+    place = (STEPS | PROXY_STEPS)[step]
+    method = getattr(*place)
 
     def interrupted(*arguments):
+        setattr(*place, method)  # a hand-over may start over
         signal.raise_signal(signal.Signals[name])
         return method(*arguments)
 
-    setattr(*STEPS[step], interrupted)
+    setattr(*place, interrupted)
     main.hand_over(config)

@@ -5,13 +5,18 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from threading import Event, Thread
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.wait import now_s, pause_until
+from tests.suites.support.writer import Writer
 
 WRITE_INTERVAL_S = 0.02
 TIMEOUT_S = 12.0
@@ -176,6 +181,34 @@ def forwarded(environment: Environment) -> Iterator[tuple[str, int]]:
     port = environment.topology.table(Proxy).port
     with node.forwarded(proxy_service.address(node), port) as address:
         yield address
+
+
+@contextmanager
+def answered_writes(environment: Environment) -> Iterator[list[Writer]]:
+    """Write on eight kept connections at full speed; check that no write ran without its reply."""
+    login = environment.accounts.of("redis", "app")
+    with forwarded(environment) as address, ExitStack() as stack:
+        connect = partial(
+            redis.Redis,
+            *address,
+            username=login.user or None,
+            password=login.password,
+            socket_timeout=TIMEOUT_S,
+            retry=Retry(NoBackoff(), 0),
+        )
+        writers = [stack.enter_context(Writer(connect, interval_s=0, wait_ms=0)) for _ in range(8)]
+        for writer in writers:
+            writer.wait_for_more()
+        yield writers
+        for writer in writers:
+            writer.wait_for_more()
+            writer.stop()
+        with connect() as client:
+            unanswered = sum(writer.count_unanswered(client) for writer in writers)
+            assert not unanswered, f"{unanswered} writes ran without a reply"
+            for writer in writers:
+                writer.assert_nothing_lost(client)
+                writer.delete_keys(client)
 
 
 @contextmanager

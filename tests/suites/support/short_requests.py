@@ -54,12 +54,13 @@ def install(folder: Path) -> Path:
 
 
 @contextmanager
-def running(folder: Path, environment: Environment) -> Iterator[Requests]:
+def running(folder: Path, environment: Environment, request_ms: int = 30) -> Iterator[Requests]:
     """Make requests through the proxy, from before the block until after it."""
     login, requests = environment.accounts.of("redis", "app"), Requests()
     variables = os.environ | {
         "REDIS_USERNAME": login.user or "default",
         "REDIS_PASSWORD": login.password,
+        "REQUEST_MS": str(request_ms),
     }
     with ExitStack() as stack:
         host, port = stack.enter_context(forwarded(environment))

@@ -1,8 +1,8 @@
 """The light writer that the suites share. `writes_under_load` runs the load of a drill instead."""
 
+import itertools
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
-from itertools import pairwise
 from secrets import token_hex
 from threading import Event, Lock, Thread
 from typing import Self
@@ -16,6 +16,9 @@ from redis_ha.wait import now_s, wait_until
 
 class Writer(Thread):
     """Writes new keys until it is stopped, and connects again after each error.
+
+    Before each key, it pushes the next number onto a list, without `WAIT`. That is not idempotent:
+    a client that repeats a command after a lost reply would run it twice.
 
     Args:
         wait_ms: how long a replica may take to confirm a write. With 0, the master's reply counts.
@@ -41,6 +44,8 @@ class Writer(Thread):
         self._times_s: list[float] = []
         self.errors: list[str] = []
         self.pause = Lock()
+        self._list, self._numbers = f"numbers:{token_hex(8)}", itertools.count()
+        self._answered: set[int] = set()
 
     def __enter__(self) -> Self:
         self.start()
@@ -67,9 +72,15 @@ class Writer(Thread):
             while not self._has_ended.wait(self._interval_s):
                 with self.pause:
                     client = client or stack.enter_context(self._connect())
+                    self.push_number(client)
                     self._write(client.pipeline(transaction=False))
                 if not self._keeps_connection:
                     return
+
+    def push_number(self, client: redis.Redis) -> None:
+        number = next(self._numbers)
+        client.rpush(self._list, number)
+        self._answered.add(number)
 
     def _write(self, pipeline: Pipeline) -> None:
         key = self.queue_write(pipeline)
@@ -93,7 +104,7 @@ class Writer(Thread):
 
     @property
     def longest_pause_s(self) -> float:
-        return max(later - earlier for earlier, later in pairwise(self._times_s))
+        return max(later - earlier for earlier, later in itertools.pairwise(self._times_s))
 
     def wait_for_more(self, count: int = 20) -> None:
         """Wait for more confirmed writes. The first may have begun before this call."""
@@ -113,3 +124,13 @@ class Writer(Thread):
     def assert_nothing_lost(self, client: redis.Redis) -> None:
         lost = self.count_lost(client)
         assert not lost, f"{lost} of {len(self.confirmed)} confirmed writes are lost"
+
+    def count_unanswered(self, client: redis.Redis) -> int:
+        """Return how many pushes ran without a reply, including those that a library repeated."""
+        with self.pause:
+            numbers = [int(number) for number in client.lrange(self._list, 0, -1)]
+            assert numbers, f"no number was pushed: {self.errors[-1:]}"
+            return len(numbers) - len(self._answered.intersection(numbers))
+
+    def delete_keys(self, client: redis.Redis) -> None:
+        client.unlink(self._list, *self.confirmed)

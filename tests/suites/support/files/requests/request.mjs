@@ -1,4 +1,4 @@
-// Makes requests of 30 ms, each on a new connection, and prints their time and any error.
+// Makes requests of REQUEST_MS, each on a new connection, and prints their time and any error.
 import { setTimeout } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 
@@ -10,7 +10,7 @@ for (;;) {
   const client = new Redis({ host, port, username, password }).on('error', (error) => (problem = error));
   try {
     await client.get('ioredis');
-    await setTimeout(30);
+    await setTimeout(Number(process.env.REQUEST_MS));
     await client.incr('ioredis');
   } catch (error) {
     problem = error;

@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-// Makes requests of 30 ms with a session, each on a new connection, and prints their time and any error.
+// Makes requests of REQUEST_MS with a session, each on a new connection, and prints their time and any error.
 
 $login = http_build_query(['auth' => [getenv('REDIS_USERNAME'), getenv('REDIS_PASSWORD')]]);
 ini_set('session.save_handler', 'redis');
@@ -15,7 +15,7 @@ while (true) {
     [$start, $problem] = [microtime(true), ''];
     try {
         session_start();
-        usleep(30_000);
+        usleep(1000 * (int) getenv('REQUEST_MS'));
         $_SESSION['time'] = $start;
         session_write_close();
     } catch (Exception $error) {

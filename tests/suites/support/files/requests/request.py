@@ -1,4 +1,4 @@
-"""Makes requests of 30 ms, each on a new connection, and prints their time and any error."""
+"""Makes requests of `REQUEST_MS`, each on a new connection, and prints their time and any error."""
 
 import os
 import sys
@@ -14,7 +14,7 @@ while True:
     try:
         with redis.Redis(**LOGIN) as client:
             client.get("redis-py")
-            time.sleep(0.03)
+            time.sleep(int(os.environ["REQUEST_MS"]) / 1000)
             client.incr("redis-py")
     except redis.RedisError as error:
         problem = repr(error)

@@ -1,0 +1,42 @@
+"""Queue numbered jobs with the settings of the manual: `numbered_jobs.py FRAMEWORK`.
+
+In the folder `RECORDS`, the files `queued` and `runs` get a job's number when it is accepted and
+each time it runs. The file `stop` ends the program.
+"""
+
+import itertools
+import sys
+import time
+from contextlib import suppress
+from os import environ
+from pathlib import Path
+
+import redis
+import rq
+from celery_tasks import app
+from kombu.exceptions import OperationalError
+from rq_settings import connection
+
+RECORDS = Path(environ["RECORDS"])
+
+
+def record(name, number):
+    with (RECORDS / name).open("a") as file:
+        file.write(f"{number}\n")
+
+
+task = app.task(name="record")(record)
+queue = rq.Queue(environ["QUEUE"], connection=connection)
+ENQUEUE = {
+    "Celery": lambda number: task.delay("runs", number),
+    "RQ": lambda number: queue.enqueue("numbered_jobs.record", "runs", number),
+}
+
+if __name__ == "__main__":
+    for number in itertools.count():
+        if (RECORDS / "stop").exists():
+            break
+        with suppress(redis.ConnectionError, OperationalError):
+            ENQUEUE[sys.argv[1]](number)
+            record("queued", number)
+        time.sleep(0.1)
