@@ -309,7 +309,7 @@ def reset_master(environment: Environment) -> None:
 
     environment = require_servers(environment)
     with environment.changing(), output.spinner("switchover to the preferred node"):
-        result = checks.reset_master(environment)
+        result = checks.reset_master(environment, note)
     say(result)
 
 

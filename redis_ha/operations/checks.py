@@ -18,12 +18,13 @@ from redis_ha.cluster.state import SentinelState, Snapshot
 from redis_ha.drill.clients import EXPIRY_S
 from redis_ha.errors import CheckFailed
 from redis_ha.nodes.environment import Environment
+from redis_ha.providers import Log, no_log
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s, wait_until
 
 
 @patient()
-def reset_master(environment: Environment) -> str:
+def reset_master(environment: Environment, log: Log = no_log) -> str:
     """Switch over to the preferred master without losing writes; describe the result.
 
     Raises:
@@ -38,7 +39,7 @@ def reset_master(environment: Environment) -> str:
     preferred = environment.topology.first_master.name
     if snapshot.master == preferred:
         return f"{preferred} is master already"
-    return str(switchover.switch_over(environment, preferred, snapshot=snapshot))
+    return str(switchover.switch_over(environment, preferred, snapshot=snapshot, log=log))
 
 
 @dataclass(frozen=True)

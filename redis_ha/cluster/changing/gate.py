@@ -288,7 +288,7 @@ def _move_master(
         if intent.steps.is_repair:
             log(str(reachable.switch_over(environment, None, log)))
         else:
-            log(str(switchover.switch_over(environment)))
+            log(str(switchover.switch_over(environment, log=log)))
     except switchover.Superseded as error:  # the caller looks for the master again
         log(error.diagnosis.statement)
     except RedisHaError as error:

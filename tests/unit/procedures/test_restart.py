@@ -5,9 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from redis_ha.cluster.changing import reboot_period, restart
+from redis_ha.cluster.changing import reboot_period, restart, switchover
 from redis_ha.cluster.reading import query
 from redis_ha.errors import CheckFailed
+from redis_ha.operations import checks
 
 NAMES = ("redis1", "redis2", "redis3")
 GONE = ("192.0.2.9", 6379)
@@ -30,6 +31,16 @@ def test_log_names_a_killed_process(fake):
     fake.machine("redis2").stubborn.add("redis")
     restart.restart_all(fake.environment, fake.log)
     assert fake.lines == ["redis2: redis did not stop within 30 s: killed"]
+
+
+@pytest.mark.parametrize("command", [restart.restart_rolling, checks.reset_master])
+def test_wait_for_a_rewrite_is_logged(fake, monkeypatch, command):
+    switchover.switch_over(fake.environment, "redis2")
+    fake.add_application("app", fake.environment.secrets["user_app"])
+    info, rewrite = fake.master.info, {"redis_version": "7.0.15", "aof_rewrite_in_progress": 1}
+    monkeypatch.setattr(fake.master, "info", lambda: info() | rewrite)
+    command(fake.environment, fake.log)
+    assert "redis2: waiting up to 60 s for a rewrite" in "\n".join(fake.lines)
 
 
 def test_rolling_restart_logs_each_node_and_the_switchover(fake):
