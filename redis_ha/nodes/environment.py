@@ -266,6 +266,15 @@ class Environment:
         """Return True if all nodes are running, except those that this command skips."""
         return self.provider.running() >= {*self.nodes} if self.dead else self.provider.is_up()
 
+    def require_logins(self) -> None:
+        """Check that existing machines accept the login, unless this command skips some.
+
+        Raises:
+            CheckFailed: some do not; the message has the reason for each.
+        """
+        if isinstance(self.provider, providers.ExistingMachines) and not self.dead:
+            self.provider.require_logins()
+
     def require_up(self, *names: str) -> None:
         """Check that the named nodes are running; by default all nodes.
 
@@ -273,6 +282,8 @@ class Environment:
             Unreachable: they do not run.
             RedisHaError: existing machines belong to another state folder; not with names.
         """
+        if not names:
+            self.require_logins()
         is_up = self.provider.running() >= set(names) if names else self.is_up()
         if not is_up:
             raise Unreachable(

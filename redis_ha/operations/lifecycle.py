@@ -227,7 +227,7 @@ def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
     if not isinstance(environment.provider, ExistingMachines):
         return {}
     neighbours.require_room(environment)
-    problems = _take_login_problems(environment)
+    problems = environment.provider.take_problems()
     return machines.check_machines(environment, problems, run.on_step, run.log)
 
 
@@ -354,18 +354,10 @@ def _provision_services(
     new_set.finish(environment)
     snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
     states = processes.follow_processes(environment, snapshot, missing)
-    _take_login_problems(environment)  # discard the duplicates from later logins
+    if isinstance(environment.provider, ExistingMachines):
+        environment.provider.take_problems()  # `up` reports them, so its task must not repeat them
     problems = [*processes.process_problems(states), *_fatal_reasons(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
-
-
-def _take_login_problems(environment: Environment) -> dict[str, str]:
-    """Return and clear the login problems. `up` reports them, so its task must not repeat them."""
-    provider = environment.provider
-    if not isinstance(provider, ExistingMachines):
-        return {}
-    problems, provider.problems = provider.problems, {}
-    return problems
 
 
 def _fatal_reasons(environment: Environment, missing: Mapping[str, Diagnosis]) -> Iterator[str]:
@@ -414,6 +406,7 @@ def down(
             gate.at_once(environment, Intent.PURGE, log, (), stop)
             state.forget(environment.topology.name, environment.choice.name)
         else:
+            environment.require_logins()
             running = environment.nodes if environment.is_up() else environment.provider.running()
             stopped = environment.nodes.keys() - running
             _stop_all(environment.without(stopped), Intent.STOP_ALL, log, stop)

@@ -1,6 +1,7 @@
 """Providers start and stop nodes, and describe how to connect to them."""
 
 import json
+from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from importlib import import_module
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from redis_ha import inventory, proc, state
-from redis_ha.errors import ProviderError
+from redis_ha.errors import CheckFailed, ProviderError
 from redis_ha.places import CMD
 from redis_ha.providers import docker_engine
 from redis_ha.text import endpoint, unknown_name
@@ -195,20 +196,51 @@ class PowerControl(Protocol):
         """Start the nodes that do not run, in this order; wait until all accept commands."""
 
 
-@runtime_checkable
-class ExistingMachines(Protocol):
-    """A provider that logs in to machines, and neither creates nor stops them.
+class ExistingMachines(Provider):
+    """The base class of providers for production servers, which they neither create nor stop.
 
     Such machines have real clients and more than one operator.
 
-    Args:
+    Attributes:
         problems: why the last login failed, by machine. The task prints them at its end.
     """
 
-    problems: dict[str, str]
+    def __init__(self) -> None:
+        self.problems: dict[str, str] = {}
 
+    @abstractmethod
     def log_in(self) -> None:
         """Log in to all machines, which may ask for passwords; set `problems`."""
+
+    def running(self) -> frozenset[str]:
+        """Return the machines that accept the login."""
+        self.log_in()
+        return frozenset(host.spec.name for host in self.hosts()).difference(self.problems)
+
+    def is_up(self) -> bool:
+        """Return True if all machines accept the login."""
+        return len(self.running()) == len(self.hosts())
+
+    def take_problems(self) -> dict[str, str]:
+        """Return and clear the problems, for a caller that reports them itself."""
+        problems, self.problems = self.problems, {}
+        return problems
+
+    def require_logins(self) -> None:
+        """Check that all machines accept the login.
+
+        Raises:
+            CheckFailed: some do not; the message has the reason for each.
+        """
+        self.log_in()
+        problems = [*self.take_problems().values()]
+        if len(problems) > 1:
+            raise CheckFailed(f"{len(problems)} machines cannot be used", details=problems)
+        if problems:
+            raise CheckFailed(*problems)
+
+    def up(self, log: Log) -> None:
+        """Do nothing: the machines exist."""
 
 
 @runtime_checkable

@@ -8,25 +8,34 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from redis_ha import inventory, state
-from redis_ha.errors import CheckFailed, ProviderError, RedisHaError, Unreachable
+from redis_ha.errors import ProviderError, RedisHaError, Unreachable
 from redis_ha.inventory.hosts import Hosts, SshAddress
 from redis_ha.places import CMD
-from redis_ha.providers import Host, Log, Provider, Ssh, no_log, routes, ssh_config, ssh_login
+from redis_ha.providers import (
+    ExistingMachines,
+    Host,
+    Log,
+    Ssh,
+    no_log,
+    routes,
+    ssh_config,
+    ssh_login,
+)
 from redis_ha.providers.passwords import passwords
 from redis_ha.providers.ssh_config import HostConfig
 from redis_ha.providers.ssh_host_keys import HostKeyRefused, UntrustedKey
 
 
-class HostsProvider(Provider):
+class HostsProvider(ExistingMachines):
     """Logs in to the machines of an inventory."""
 
     name = "hosts"
 
     def __init__(self, topology: inventory.Inventory) -> None:
+        super().__init__()
         self._topology = topology
         self._settings = topology.table(Hosts)
         self._folder = state.folder(topology.name, self.name)
-        self.problems: dict[str, str] = {}
 
     def hosts(self) -> tuple[Host, ...]:
         """Return all machines.
@@ -59,36 +68,12 @@ class HostsProvider(Provider):
             raise Unreachable(lines[0], details=lines[1:])
         self.problems = {name: str(problem) for name, problem in problems.items()}
 
-    def running(self) -> frozenset[str]:
-        """Return the machines that accept the login."""
-        self.log_in()
-        return frozenset(self._logins.keys() - self.problems.keys())
-
-    def is_up(self) -> bool:
-        """Return True if all machines accept the login.
-
-        Raises:
-            CheckFailed: some do not; the message has the reason for each.
-        """
-        self.log_in()
-        problems, self.problems = self.problems, {}
-        if len(problems) > 1:
-            raise CheckFailed(
-                f"{len(problems)} machines cannot be used", details=[*problems.values()]
-            )
-        if problems:
-            raise CheckFailed(*problems.values())
-        return True
-
     def reach_through(self, name: str, address: str) -> None:
         """Connect to a server outside the inventory from a machine, as its own Redis would."""
         if address not in (str(spec.address) for spec in self._topology.nodes):
             routes.add(
                 address, partial(ssh_login.connect_through, name, self._logins[name], address)
             )
-
-    def up(self, log: Log) -> None:
-        """Do nothing: the machines exist."""
 
     def down(self, *, purge: bool, log: Log = no_log) -> None:
         """Forget the machines after a purge; they keep running."""

@@ -5,22 +5,21 @@ import shlex
 import subprocess
 import sys
 from contextlib import nullcontext
-from dataclasses import replace
 
 import pytest
 
-from redis_ha import ports, report, secrets, state
+from redis_ha import report, secrets, state
 from redis_ha.backup import rdb
 from redis_ha.cli import program
 from redis_ha.cluster.reading import client
-from redis_ha.nodes import audit, environment
+from redis_ha.nodes import environment
+from redis_ha.providers import HOSTS
 from redis_ha.templates import PROJECT
 from tests.contract.inv import Result
 from tests.options.command_line import checked
 from tests.unit.conftest import ROUNDS
 from tests.unit.procedures import sets
 from tests.unit.procedures.conftest import addresses, empty  # noqa: F401 - fixtures
-from tests.unit.procedures.steps import Machines
 
 
 @pytest.fixture(autouse=True)
@@ -63,7 +62,6 @@ def machines(empty, addresses, monkeypatch):  # noqa: F811 - fixtures
 
     monkeypatch.setattr(environment, "opened", lambda *_, **__: nullcontext(empty.environment))
     monkeypatch.setattr(client, "connect", connect)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
     return empty
 
 
@@ -74,15 +72,10 @@ def fake(machines):
 
 
 @pytest.fixture
-def production(fake, monkeypatch):
-    """The fake set as production servers."""
-
-    def opened(*_, **__):
-        return nullcontext(replace(fake.environment, provider=Machines(fake)))
-
-    monkeypatch.setattr(environment, "opened", opened)
-    monkeypatch.setattr(audit, "locked", nullcontext)
-    return fake
+def production(machines):
+    """A healthy fake set on production servers."""
+    machines.provider = HOSTS
+    return sets.with_users(machines)
 
 
 @pytest.fixture

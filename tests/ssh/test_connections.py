@@ -133,4 +133,4 @@ def test_forbidden_forwarding_is_named(machine, monkeypatch):
     assert not routes.obstacle()
     machine.configure(JUMP)
     with pytest.raises(CheckFailed, match=r"cannot reach it: .*AllowTcpForwarding"):
-        machine.provider().is_up()
+        machine.provider().require_logins()

@@ -281,7 +281,7 @@ def test_failed_login_has_one_line(machine, lines, ending):
     machine.configure(lines)
     machine.start()
     with pytest.raises(CheckFailed, match=r"^redis1: no SSH to ops@") as caught:
-        machine.provider().is_up()
+        machine.provider().require_logins()
     assert str(caught.value).endswith(ending)
 
 

@@ -90,7 +90,7 @@ def test_unusable_sudo_has_its_reason(machine, script, message):
     machine.sudo(script)
     machine.start()
     with pytest.raises(CheckFailed) as caught:
-        machine.provider().is_up()
+        machine.provider().require_logins()
     assert str(caught.value) == f"redis1: {message}"
 
 

@@ -20,7 +20,17 @@ from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import tables
 from redis_ha.memory.model import ServerMemory
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import HOSTS, Choice, Host, LocalHost, Log, Provider, Ssh, no_log
+from redis_ha.providers import (
+    HOSTS,
+    Choice,
+    ExistingMachines,
+    Host,
+    LocalHost,
+    Log,
+    Provider,
+    Ssh,
+    no_log,
+)
 from redis_ha.secrets import Secrets, names
 from redis_ha.text import MIB
 
@@ -86,14 +96,14 @@ def environment(hosts: Sequence[Host], topology: Inventory, folder: Path) -> Env
     return Environment(topology, choice, provider, folder, given_secrets=SECRETS)
 
 
-class StaticMachines(StaticProvider):
+class StaticMachines(StaticProvider, ExistingMachines):
     """Existing machines that always accept the login."""
 
     name = HOSTS
 
     def __init__(self, hosts: Sequence[Host]) -> None:
         super().__init__(hosts)
-        self.problems: dict[str, str] = {}
+        ExistingMachines.__init__(self)
 
     def log_in(self) -> None:
         """Nothing to do."""

@@ -6,10 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from redis_ha import concurrency, wait
+from redis_ha import concurrency, ports, wait
 from redis_ha.backup import rdb
 from redis_ha.cluster.changing import gate
 from redis_ha.monitor import reading
+from redis_ha.providers import HOSTS
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 
@@ -42,7 +43,14 @@ def empty(monkeypatch, own_state):
     monkeypatch.setattr(concurrency, "ThreadPoolExecutor", InOrder)
     monkeypatch.setattr(rdb, "WORKSPACE", own_state)
     monkeypatch.setattr(gate, "_run", partial(fake.watch_gate, gate._run))
+    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
     return fake
+
+
+@pytest.fixture
+def in_production(empty):
+    """Make the machines production servers, before a set is installed on them."""
+    empty.provider = HOSTS
 
 
 @pytest.fixture

@@ -17,6 +17,8 @@ from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 
 
 class Machines(FakeProvider):
+    """Production servers as that release recognizes them. It cannot import today's fake."""
+
     problems = {}  # noqa: RUF012 - it stays empty
 
     def log_in(self):

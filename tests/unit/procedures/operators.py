@@ -1,32 +1,19 @@
 """Two operators of one set on existing machines."""
 
 import shutil
-from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
 
-from redis_ha import ports, state
+from redis_ha import state
 from redis_ha.inventory import NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import Backup
-from redis_ha.nodes import audit, identity
-from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, saved_plan
-from redis_ha.provision import apply, plan, records
+from redis_ha.provision import apply, plan
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
-from tests.unit.procedures.fake.fake_set import FakeProvider
-
-
-class Machines(FakeProvider):
-    """Existing machines that all accept the login."""
-
-    problems = {}  # noqa: RUF012 - it stays empty
-
-    def log_in(self):
-        pass
 
 
 class Operator:
@@ -37,8 +24,7 @@ class Operator:
 
     def open(self, topology):
         self.fake.world.operator = self.address
-        environment = self.fake.open(topology, self.folder)
-        return replace(environment, provider=Machines(environment.provider._machines))
+        return self.fake.open(topology, self.folder)
 
     @property
     def environment(self):
@@ -105,21 +91,10 @@ def installed(fake):
 
 
 @pytest.fixture
-def team(empty, monkeypatch):
+def team(empty, in_production):
     """Anna has installed three nodes, and Ben has a copy of her folder."""
-    monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
-    monkeypatch.setattr(
-        Environment,
-        "with_inventory",
-        lambda old, to: Operator(empty, old.folder, empty.world.operator).open(to),
-    )
     fake = installed(empty)
     anna = Operator(fake, fake.environment.folder, "198.51.100.1")
     ben = Operator(fake, state.STATE / "ben", "198.51.100.2")
-    for machine in fake.world.machines.values():  # the saved set has the folder of another test
-        for path in (identity.INVENTORY, records.ACCESS_FILE):
-            machine.remove(path)
-    records.finish(anna.environment)
     shutil.copytree(anna.folder, ben.folder)
     return anna, ben

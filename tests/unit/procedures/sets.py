@@ -30,36 +30,44 @@ sentinel down-after-milliseconds shop 5000
 
 def _healthy(install):
     """Add `KEYS` to a set, and let it run for a minute. Later tests get a copy."""
-    saved = []
+    saved = {}
 
     @wraps(install)
     def load(fake):
-        if not saved:
+        if (kind := (fake.provider, fake.topology.nodes)) not in saved:
             install(fake)
             fake.write(**KEYS)
             fake.sleep(60)
-            saved.append(fake.save())
-        fake.load(saved[0])
+            saved[kind] = fake.save()
+        fake.load(saved[kind])
         return fake
 
     return load
 
 
+def install(fake):
+    """Only `up` installs production servers."""
+    if fake.provider == HOSTS:
+        fake.run("up")
+    else:
+        fake.provision()
+
+
 @_healthy
 def with_users(fake):
-    fake.provision()
+    install(fake)
 
 
 @_healthy
 def with_one_password(fake):
     fake.change(Access(users=False))
-    fake.provision()
+    install(fake)
 
 
 @_healthy
 def with_tls(fake):
     fake.change(Access(users=False, tls=True))
-    fake.provision()
+    install(fake)
 
 
 @_healthy

@@ -17,7 +17,7 @@ OUTDATED = r"is out of date: .* of redis1, redis2, redis3; .*secrets.export.*sec
 @sets._healthy
 def with_users_and_tls(fake):
     fake.change(Access(tls=True))
-    fake.provision()
+    sets.install(fake)
 
 
 def folder_of(fake):

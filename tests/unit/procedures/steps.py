@@ -10,7 +10,6 @@ from redis_ha.monitor import source
 from redis_ha.monitor.exporter import Exporter
 from redis_ha.operations import lifecycle
 from redis_ha.provision.scripts import ScriptRun
-from tests.unit.procedures.fake.fake_set import FakeProvider
 
 
 def change_redis(fake, **settings):
@@ -34,25 +33,6 @@ def lose(fake, *names):
         machine.is_reachable = False
     fake.sleep(10)
     fake.forget_events()
-
-
-class Machines(FakeProvider):
-    """Existing machines: they keep running."""
-
-    def __init__(self, fake):
-        super().__init__(fake.world.machines.values())
-        self.problems, self._events = {}, fake.events
-
-    def log_in(self):
-        self._events.append("log in")
-        names = {machine.name for machine in self._machines} - self.running()
-        self.problems = {name: f"{name}: no SSH" for name in names}
-
-    def up(self, log):
-        pass
-
-    def down(self, *, purge, log):
-        pass
 
 
 def is_ready(connect):

@@ -1,31 +1,32 @@
-"""Each procedure, with the set that it starts from."""
+"""Each procedure as its task runs it on production servers, with the set that it starts from."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from functools import partial
-from unittest.mock import patch
 
 from redis_ha import state
-from redis_ha.backup import restore
-from redis_ha.backup.rdb import BackupFile
-from redis_ha.backup.request import RestoreRequest
-from redis_ha.cluster.changing import restart
-from redis_ha.encryption import Key
+from redis_ha.errors import CheckFailed
 from redis_ha.inventory.access import Access
-from redis_ha.nodes.environment import Environment
-from redis_ha.operations import lifecycle, maintenance, renewal, rotation, status
-from redis_ha.provision import replacement, uninstall, upgrade
-from redis_ha.provision.scripts import ScriptRun
+from redis_ha.inventory.hosts import Hosts
+from redis_ha.operations import rotation
+from redis_ha.providers import HOSTS
+from redis_ha.provision import upgrade
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import rdb
-from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet, three_nodes
+from tests.unit.procedures.fake.fake_set import three_nodes
 from tests.unit.procedures.fake.modules import FLUSH
-from tests.unit.procedures.state_folders import lose_folder, recover
-from tests.unit.procedures.steps import stop, up
+from tests.unit.procedures.state_folders import lose_folder
 
 
-def check(fake):
-    fake.provision(is_check=True)
+def task(name, **options):
+    return lambda fake: fake.run(name, **options)
+
+
+up, provision, down = task("up"), task("provision"), task("down", confirm="default")
+check = task("provision", check=True)
+
+
+def with_host(spec, host):
+    return replace(spec, host=host, address=f"192.0.2.{host}")
 
 
 @dataclass(frozen=True)
@@ -38,28 +39,36 @@ class Procedure:
     """
 
     begin: Callable
-    run: Callable = FakeSet.provision
+    run: Callable = up
     tables: tuple = ()
     check: Callable | None = check
 
     def prepare(self, fake):
+        nodes = tuple(with_host(spec, spec.host) for spec in fake.topology.nodes)
+        fake.provider, fake.topology = HOSTS, replace(fake.topology, nodes=nodes)
+        fake.change(Hosts(allow=("down", "restart", "restore")))
         self.begin(fake)
         fake.change(*self.tables)
         return fake.save()
 
 
 def rotate(fake):
-    assert not rotation.rotate(fake.environment, "", fake.on_step, fake.log).waiting
+    """The first run keeps the old passwords of applications, and the second removes them."""
+    try:
+        fake.run("secrets.rotate")
+    except CheckFailed as error:
+        if rotation.APPLICATIONS not in str(error):
+            raise
+        fake.run("secrets.rotate")
 
 
 def backup():
-    path = state.STATE / "backup.rdb"
-    return BackupFile(path, path.stat().st_size, 1)
+    return state.STATE / "backup.rdb"
 
 
 def write_backup():
     state.STATE.mkdir(exist_ok=True)
-    (state.STATE / "backup.rdb").write_bytes(rdb.dump({"of": "yesterday"}))
+    backup().write_bytes(rdb.dump({"of": "yesterday"}))
 
 
 def with_backup(fake):
@@ -67,21 +76,8 @@ def with_backup(fake):
     write_backup()
 
 
-def up_from_backup(fake):
-    lifecycle.up(
-        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log),
-        backup=(backup().path, Key()),
-    )
-
-
-def undo(fake):
-    request = RestoreRequest(file="", until="", without=FLUSH["id"], key=Key())
-    with request.planned(fake.environment, fake.log, is_check=False) as plan:
-        plan.apply(fake.on_step, fake.log)
-
-
-def leave(fake, *, is_check=False):
-    uninstall.leave(fake.environment, fake.log, opens_ports=False, is_check=is_check)
+def restore(fake, **options):
+    fake.run("restore", file=str(backup()), confirm="default", **options)
 
 
 def just_adopted(fake):
@@ -91,12 +87,12 @@ def just_adopted(fake):
 
 def adopt_and_provision(fake):
     sets.adopt(fake)
-    fake.provision()
+    provision(fake)
 
 
 def down_and_up(fake):
-    lifecycle.down(fake.environment)
-    lifecycle.up(ScriptRun.for_servers(fake.environment, fake.on_step, fake.log))
+    down(fake)
+    up(fake)
 
 
 def with_updates(fake):
@@ -114,28 +110,21 @@ def with_stopped_replica(fake):
 
 
 def without_master(fake):
-    stop(sets.with_one_password(fake))
+    down(sets.with_one_password(fake))
     fake.forget_events()
 
 
 def maintain_master(fake):
-    maintenance.begin(fake.environment, "redis1", fake.log)
-    maintenance.end(fake.environment, "redis1")
+    for change in ("on", "off"):
+        fake.run("maintenance", node="redis1", state=change)
 
 
 def with_replaced_master(fake):
-    up(sets.with_one_password(fake))
-    first, *others = fake.topology.nodes
-    fake.topology = replace(fake.topology, nodes=(replace(first, name="redis4", host=14), *others))
+    first, *others = sets.with_one_password(fake).topology.nodes
+    fake.topology = replace(
+        fake.topology, nodes=(with_host(replace(first, name="redis4"), 14), *others)
+    )
     fake.forget_events()
-
-
-def up_on_existing_machines(fake):
-    with (
-        patch.object(replacement, "ExistingMachines", FakeProvider),
-        patch.object(Environment, "with_inventory", lambda old, new: fake.open(new, old.folder)),
-    ):
-        up(fake)
 
 
 def with_redis(**settings):
@@ -143,48 +132,48 @@ def with_redis(**settings):
 
 
 PROCEDURES = {
-    "first provision": Procedure(lambda _: None),
+    "first provision": Procedure(lambda _: None, check=None),  # only `up` takes new machines
     "live setting": Procedure(sets.with_one_password, tables=with_redis(maxmemory="100mb")),
     "restart": Procedure(sets.with_one_password, tables=with_redis(databases=32)),
     "restart in place": Procedure(
-        sets.with_one_password, partial(FakeSet.provision, in_place=True), with_redis(databases=32)
+        sets.with_one_password, task("provision", in_place=True), with_redis(databases=32)
     ),
     "down and up": Procedure(sets.with_one_password, down_and_up),
-    "rolling restart": Procedure(sets.with_one_password, FakeSet.restart_rolling),
+    "switchover": Procedure(sets.with_one_password, task("switchover"), check=None),
+    "rolling restart": Procedure(sets.with_one_password, task("restart", rolling=True)),
     "upgrade": Procedure(
-        with_updates, FakeSet.upgrade, check=lambda fake: upgrade.pending(fake.environment)
+        with_updates, task("upgrade"), check=lambda fake: upgrade.pending(fake.environment)
     ),
     "users on": Procedure(sets.with_one_password, tables=(Access(users=True),)),
-    "users off": Procedure(sets.with_users, tables=(Access(users=False),)),
+    "users off": Procedure(sets.with_users, provision, (Access(users=False),)),
     "TLS on": Procedure(sets.with_one_password, tables=(Access(users=False, tls=True),)),
-    "TLS off": Procedure(sets.with_tls, tables=(Access(users=False),)),
+    "TLS off": Procedure(sets.with_tls, provision, (Access(users=False),)),
     "rotation of users": Procedure(sets.with_users, rotate),
     "rotation of one password": Procedure(sets.with_one_password, rotate),
-    "restore": Procedure(
-        with_backup,
-        lambda fake: restore.restore(fake.environment, backup(), fake.on_step, fake.log),
-        check=lambda fake: restore.require_loadable(fake.environment, backup()),
+    # The checks of `restore` upload or hold files.
+    "restore": Procedure(with_backup, restore, check=None),
+    "restore of a time": Procedure(
+        sets.with_one_password,
+        task("restore", until="2026-03-01 14:05", confirm="default"),
+        check=None,
     ),
-    "undo": Procedure(sets.with_one_password, undo, check=None),  # its check holds files
-    "up from a backup": Procedure(lambda _: write_backup(), up_from_backup),
-    "renewal": Procedure(
-        sets.with_tls, lambda fake: renewal.renew(fake.environment, fake.on_step, fake.log)
+    "undo": Procedure(
+        sets.with_one_password, task("restore", without=FLUSH["id"], confirm="default"), check=None
     ),
-    "new CA": Procedure(
-        sets.with_tls,
-        lambda fake: renewal.replace_authority(fake.environment, fake.on_step, fake.log, bool),
+    "up from a backup": Procedure(
+        lambda _: write_backup(), lambda fake: fake.run("up", from_=str(backup())), check=None
     ),
+    "renewal": Procedure(sets.with_tls, task("certificates.renew")),
+    "new CA": Procedure(sets.with_tls, task("certificates.renew", ca=True, yes=True)),
     "adoption": Procedure(sets.foreign, adopt_and_provision, check=None),
-    "first provision of adopted servers": Procedure(just_adopted),
-    "leave": Procedure(sets.adopted, leave, check=partial(leave, is_check=True)),
-    "removal": Procedure(with_replaced_master, up_on_existing_machines, check=None),
+    "first provision of adopted servers": Procedure(just_adopted, provision),
+    "leave": Procedure(sets.adopted, task("leave", yes=True), check=task("leave", check=True)),
+    "removal": Procedure(with_replaced_master, check=None),
     "restart of all": Procedure(
-        sets.with_one_password, lambda fake: restart.restart_all(fake.environment), check=None
+        sets.with_one_password, task("restart", confirm="default"), check=None
     ),
-    "recovery of secrets": Procedure(without_state_folder, recover, check=None),
-    "heal": Procedure(
-        with_stopped_replica, lambda fake: status.heal(fake.environment, fake.log), check=None
-    ),
+    "recovery of secrets": Procedure(without_state_folder, task("secrets.recover"), check=None),
+    "heal": Procedure(with_stopped_replica, task("heal"), check=None),
     "maintenance": Procedure(sets.with_one_password, maintain_master, check=None),
-    "chosen data": Procedure(without_master, partial(FakeSet.provision, data_from="redis2")),
+    "chosen data": Procedure(without_master, task("up", data_from="redis2")),
 }

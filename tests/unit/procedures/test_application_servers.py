@@ -1,19 +1,16 @@
 """Work on the set while an application server does not answer."""
 
 import inspect
-from contextlib import nullcontext
 from dataclasses import replace
 from ipaddress import ip_network
 
 import pytest
 
-from redis_ha import ports, roles
+from redis_ha import roles
 from redis_ha.cli import provision as cli
 from redis_ha.cli.task import require_servers
-from redis_ha.errors import CheckFailed, NotApplicable, Unreachable
+from redis_ha.errors import CheckFailed, NotApplicable
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import audit
-from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import checks, lifecycle, renewal, rotation
 from redis_ha.operations.status import heal
@@ -23,28 +20,23 @@ from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.builders import changed
 from tests.unit.procedures import sets
-from tests.unit.procedures.steps import Machines, change_redis
+from tests.unit.procedures.steps import change_redis
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.usefixtures("in_production")
 
 APP1 = "192.0.2.21"
 LOCKOUT = "would lock out app1, .* remove it from the inventory"
 
 
-def opened(fake):
-    environment = fake.environment  # this creates the machines of new nodes
-    return replace(environment, provider=Machines(fake))
-
-
 def run(fake, procedure, *arguments, **options):
     """Run a procedure as its task does."""
-    living = require_servers(opened(fake))
+    living = require_servers(fake.environment)
     return procedure(living, *arguments, fake.on_step, fake.log, **options)
 
 
 def up(fake, **options):
     return lifecycle.up(
-        ScriptRun.for_servers(opened(fake), fake.on_step, fake.log, ProvisionRequest(**options))
+        ScriptRun.for_servers(fake.environment, fake.on_step, fake.log, ProvisionRequest(**options))
     )
 
 
@@ -53,7 +45,7 @@ def rotate(fake, only="", **options):
 
 
 def provision(fake, role="all"):
-    inspect.unwrap(cli.provision[role].body)(opened(fake))
+    inspect.unwrap(cli.provision[role].body)(fake.environment)
 
 
 def add_app1(fake):
@@ -72,12 +64,6 @@ def installed(fake):
     fake.change(Access(tls=True, allow_from=(ip_network("203.0.113.0/24"),)))
     add_app1(fake)
     up(fake)
-
-
-@pytest.fixture(autouse=True)
-def _machines(monkeypatch):
-    monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
 
 
 @pytest.fixture
@@ -137,7 +123,7 @@ def test_change_that_would_lock_its_proxy_out_is_refused(fake, name, command):
     LOCKOUTS[name](fake)
     with pytest.raises(NotApplicable, match=f"{name}.* {LOCKOUT}"):
         command(fake)
-    assert {*fake.events} <= {"log in"}
+    assert fake.events == []
 
 
 def test_the_way_on_is_to_remove_it_from_the_inventory(fake):
@@ -161,7 +147,7 @@ def test_node_that_its_proxy_has_missed_must_not_become_master_later(fake):
     fake.topology = replace(fake.topology, nodes=(*others, replace(new, priority=100)))
     with pytest.raises(NotApplicable, match=f"new node redis4 {LOCKOUT}"):
         up(fake)
-    application_servers.record_current(opened(fake), roles.registry().values())  # app1 was back
+    application_servers.record_current(fake.environment, roles.registry().values())  # app1 was back
     assert fake.redis(up(fake).snapshot.replicas[-1].name).settings["replica-priority"] == "100"
 
 
@@ -195,7 +181,6 @@ def test_variable_does_not_replace_the_password_of_its_proxy(fake, monkeypatch):
 
 
 def test_rotation_keeps_the_password_of_its_proxy(fake, monkeypatch):
-    monkeypatch.setattr(Environment, "with_inventory", lambda old, to: fake.open(to, old.folder))
     old = fake.environment.secrets["user_monitor"]
     assert rotate(fake).waiting.keys() == {"app", "default", "monitor"}
     with pytest.raises(NotApplicable, match=f"old password of `monitor` {LOCKOUT}"):
@@ -222,7 +207,7 @@ def test_up_installs_no_new_ca(fake):
 
 
 def test_commands_for_the_servers_skip_it(fake):
-    living = require_servers(opened(fake))
+    living = require_servers(fake.environment)
     assert checks.reset_master(living) == "redis1 is master already"
     assert heal(living, fake.log).problems == []
     uninstall.leave(living, fake.log, opens_ports=True, is_check=True)
@@ -231,17 +216,17 @@ def test_commands_for_the_servers_skip_it(fake):
 
 def test_machine_with_a_server_is_not_skipped(fake):
     fake.machine("redis3").is_reachable = False
-    with pytest.raises(Unreachable):
-        require_servers(opened(fake))
+    with pytest.raises(CheckFailed, match="redis3: no SSH"):
+        require_servers(fake.environment)
 
 
 def test_down_stops_the_servers_and_names_it(fake):
     with pytest.raises(CheckFailed, match=r"^skipped app1; "):
-        lifecycle.down(opened(fake))
+        lifecycle.down(fake.environment)
     assert fake.world.servers() == []
 
 
-def test_removed_server_gets_the_command_that_stops_its_proxy(fake):
+def test_removed_server_gets_the_command_that_stops_its_proxy(fake, monkeypatch):
     fake.topology = replace(fake.topology, nodes=fake.topology.nodes[:3])
     fake.machine("app1").is_reachable = True
     (advice,) = up(fake, confirm=bool).remaining
@@ -251,8 +236,10 @@ def test_removed_server_gets_the_command_that_stops_its_proxy(fake):
 
 def test_firewall_keeps_the_second_address_of_a_silent_node(fake):
     fake.machine("redis3").source = "198.51.100.3"
-    assert len(firewall.diagnose(opened(fake))) == 2
+    assert len(firewall.diagnose(fake.environment)) == 2
     up(fake)
-    assert firewall.diagnose(opened(fake)) == []
-    firewall.apply(opened(fake).without(["redis3", "app1"]), fake.on_step, fake.log, is_check=False)
+    assert firewall.diagnose(fake.environment) == []
+    firewall.apply(
+        fake.environment.without(["redis3", "app1"]), fake.on_step, fake.log, is_check=False
+    )
     assert "198.51.100.3" in fake.machine("redis1").text(firewall.RULES[0])

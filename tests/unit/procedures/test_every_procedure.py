@@ -42,6 +42,7 @@ LONG = (
 )
 IMPATIENT = {
     "heal": "a silent server is what it repairs",
+    "switchover": "it leaves out a silent replica, and waits only for the servers that it needs",
     "adoption": "`adopt` only reads the servers",
 }
 WITH_CHECK = {name: procedure for name, procedure in PROCEDURES.items() if procedure.check}
@@ -61,7 +62,7 @@ def everything(fake):
     return (
         [machine.files | {NOTE: b""} for machine in world.machines.values()],
         servers,
-        files,
+        {path: content for path, content in files.items() if "lock" not in path.name},
         world.changes,
     )
 
@@ -81,6 +82,14 @@ def test_check_changes_nothing(empty, procedure):
         assert everything(empty) == before
 
 
+def test_check_of_new_nodes_changes_nothing(empty):
+    """Production servers have no such check: `up` has to examine them first."""
+    assert empty.environment.nodes
+    before = everything(empty)
+    empty.run("provision", check=True)
+    assert everything(empty) == before
+
+
 @pytest.mark.parametrize("name", PROCEDURES)
 def test_procedure_is_patient_from_its_first_connection(empty, name):
     procedure = PROCEDURES[name]
@@ -91,6 +100,23 @@ def test_procedure_is_patient_from_its_first_connection(empty, name):
     ):
         procedure.run(empty)
     assert bool(connect.call_args_list[0].kwargs.get("silence")) == (name not in IMPATIENT)
+
+
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_procedure_changes_only_machines_that_it_has_locked(empty, name):
+    procedure = PROCEDURES[name]
+    empty.load(procedure.prepare(empty))
+    procedure.run(empty)
+    assert [event for event in empty.world.unlocked_events if not event.endswith(" SYNC")] == []
+    assert empty.world.locks == {}
+
+
+def test_lock_of_another_command_stops_a_procedure(empty):
+    PROCEDURES["restart"].prepare(empty)
+    empty.world.locks["redis2"] = "ben runs `up`"
+    with pytest.raises(RedisHaError, match=r"redis2:? is locked: ben runs `up`"):
+        PROCEDURES["restart"].run(empty)
+    assert (empty.events, [*empty.world.locks]) == ([], ["redis2"])
 
 
 OF_THE_MOMENT = re.compile(

@@ -1,13 +1,10 @@
 """Servers refuse another state folder, and a lost one can be made again."""
 
-from contextlib import nullcontext
-from dataclasses import replace
-
 import pytest
 
 from redis_ha import secrets
 from redis_ha.errors import NotApplicable, RedisHaError, TimedOut
-from redis_ha.nodes import audit, identity
+from redis_ha.nodes import identity
 from redis_ha.operations import lifecycle, rotation
 from redis_ha.operations.secrets_recovery import Recovery
 from redis_ha.operations.status import read_status
@@ -24,7 +21,6 @@ from tests.unit.procedures.state_folders import (
     up,
     with_users_and_tls,
 )
-from tests.unit.procedures.steps import Machines
 
 pytestmark = pytest.mark.slow
 
@@ -67,11 +63,10 @@ def test_other_folder_changes_nothing_although_no_server_can_refuse_it(empty, lo
 
 
 @pytest.mark.parametrize("command", [read_status, lifecycle.down, lambda one: one.require_up()])
-def test_every_command_on_existing_machines_names_the_lost_folder(fake, command, monkeypatch):
-    monkeypatch.setattr(audit, "locked", nullcontext)
+def test_every_command_on_existing_machines_names_the_lost_folder(in_production, fake, command):
     lose_folder(fake)
     with pytest.raises(RedisHaError, match=FOREIGN):
-        command(replace(fake.environment, provider=Machines(fake)))
+        command(fake.environment)
     assert (fake.events, (folder_of(fake) / secrets.FILE).exists()) == ([], False)
 
 
@@ -90,7 +85,7 @@ def test_earlier_release_gets_an_identity_and_a_colleague_takes_it(fake):
 def test_copy_from_before_a_new_password_reads_and_does_not_replace_it(fake, change):
     *_, copy = fake.save()
     change(fake)
-    fake.load((*fake.save()[:3], copy))
+    fake.load((*fake.save()[:-1], copy))
     identity.require_own(fake.environment, is_reading=True)
     with pytest.raises(RedisHaError, match=OUTDATED):
         fake.provision()

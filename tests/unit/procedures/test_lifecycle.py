@@ -1,6 +1,6 @@
 """`up`, `down`, `status`, the switchover, the rolling restart and the upgrade."""
 
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
@@ -10,14 +10,12 @@ from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError, TimedOut
 from redis_ha.inventory.access import Access
 from redis_ha.journal import Change
-from redis_ha.nodes import audit
 from redis_ha.operations import lifecycle
 from redis_ha.operations.status import read_status
 from redis_ha.provision import inventory_changes, upgrade
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures.sets import KEYS
-from tests.unit.procedures.steps import Machines
 
 NEWER = {**KEYS, "order": "paid"}
 SWITCHOVER = ["redis2", "redis3", "promotes redis2", "redis1"]
@@ -118,30 +116,23 @@ def test_up_names_a_master_that_has_changed_after_the_servers_were_ready(fake):
     assert up(fake).snapshot.master == "redis3"
 
 
-@pytest.fixture
-def machines(fake, monkeypatch):
-    """The environment of `fake` on existing machines."""
-    monkeypatch.setattr(audit, "locked", nullcontext)
-    return replace(fake.environment, provider=Machines(fake))
-
-
-def test_up_logs_in_before_its_display_and_needs_every_server(fake, machines):
+def test_up_logs_in_before_its_display_and_needs_every_server(in_production, fake):
     @contextmanager
     def display():
-        fake.events.append("display")
+        fake.events.append(f"display after {machines.provider.problems['redis3']}")
         yield
 
-    state.remember(fake.topology.name, fake.provider)
+    machines = fake.environment
     fake.machine("redis3").is_reachable = False
     with pytest.raises(CheckFailed, match=r"^redis3: no SSH; then repeat"):
         lifecycle.up(ScriptRun.for_servers(machines, fake.on_step), display=display())
-    assert fake.events == ["log in", "display"]
+    assert fake.events == ["display after redis3: no SSH"]
     assert machines.provider.problems == {}  # or the task would print them again
 
 
-def test_down_stops_the_sentinels_of_existing_machines_first(fake, machines):
+def test_down_stops_the_sentinels_of_existing_machines_first(in_production, fake):
     fake.after("redis1 stop redis", fake.sleep, 10)
-    lifecycle.down(machines)
+    lifecycle.down(fake.environment)
     assert (fake.restarts(), fake.world.servers()) == (["redis1", "redis2", "redis3"], [])
 
 

@@ -1,7 +1,6 @@
 """Existing machines on which another Redis runs. tests/suites has the same on real ones."""
 
 from contextlib import nullcontext
-from dataclasses import replace
 
 import pytest
 
@@ -10,28 +9,17 @@ from redis_ha.backup.plan import Plan
 from redis_ha.backup.request import RestoreRequest
 from redis_ha.encryption import Key
 from redis_ha.errors import RedisHaError
-from redis_ha.nodes import audit
 from redis_ha.operations import lifecycle
 from redis_ha.provision import first_master
 from tests.unit.procedures.fake import scripts
 from tests.unit.procedures.fake.machine import DATA
-from tests.unit.procedures.steps import Machines
 
-
-@pytest.fixture(autouse=True)
-def no_locks(monkeypatch):
-    """The lock of an existing machine is a process behind SSH."""
-    monkeypatch.setattr(audit, "locked", nullcontext)
-
-
-def opened(fake):
-    environment = fake.environment  # this creates the machines
-    return replace(environment, provider=Machines(fake))
+pytestmark = pytest.mark.usefixtures("in_production")
 
 
 @pytest.mark.parametrize("name", ["dump-shop.rdb", "shop/dump.rdb"])
 def test_files_of_another_instance_are_no_data_of_the_node(empty, name):
-    environment = opened(empty)
+    environment = empty.environment
     node = environment.node("redis1")
     node.machine.files[f"{DATA}/{name}"] = b"REDIS"
     assert not first_master.read_stored(environment, node).exists
@@ -41,7 +29,7 @@ def test_files_of_another_instance_are_no_data_of_the_node(empty, name):
 
 @pytest.mark.parametrize("how", ["stop", "purge", "purge-data"])
 def test_down_refuses_a_redis_of_another_tool_in_our_unit(empty, how):
-    environment, machine = opened(empty), empty.machine("redis2")
+    environment, machine = empty.environment, empty.machine("redis2")
     machine.files["/etc/redis/redis.conf"], machine.running["redis"] = b"port 6379\n", None
     with pytest.raises(RedisHaError, match=r"^redis2: redis-ha did not install the Redis"):
         lifecycle.down(environment, how)
@@ -50,7 +38,7 @@ def test_down_refuses_a_redis_of_another_tool_in_our_unit(empty, how):
 
 def test_down_stops_our_redis_although_its_file_is_empty(fake):
     fake.machine("redis2").files["/etc/redis/redis.conf"] = b""
-    lifecycle.down(opened(fake))
+    lifecycle.down(fake.environment)
     assert "redis2 stop redis" in fake.events
 
 
@@ -61,7 +49,7 @@ def test_stale_configuration_blocks_a_restore_but_not_the_undo(fake, monkeypatch
 
     def question(until, without):
         request = RestoreRequest("", until, without, Key())
-        with request.planned(opened(fake), fake.log, is_check=True) as plan:
+        with request.planned(fake.environment, fake.log, is_check=True) as plan:
             return plan.question
 
     assert question("", "ef8737ad80") == "undo"

@@ -7,23 +7,16 @@ import pytest
 from redis_ha import state
 from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
-from redis_ha.nodes.environment import Environment
 from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
-from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
+from tests.unit.procedures.fake.fake_set import FakeSet
 from tests.unit.procedures.sets import KEYS
 from tests.unit.procedures.steps import change_redis, lose
 
-pytestmark = pytest.mark.slow
-
-
-@pytest.fixture(autouse=True)
-def existing_machines(monkeypatch, empty):
-    monkeypatch.setattr(replacement, "ExistingMachines", FakeProvider)
-    monkeypatch.setattr(Environment, "with_inventory", lambda old, to: empty.open(to, old.folder))
+pytestmark = pytest.mark.usefixtures("in_production")
 
 
 def up(fake):

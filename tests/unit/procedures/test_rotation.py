@@ -1,19 +1,14 @@
 """New passwords: which ones the servers accept, during a rotation and after it."""
 
-from contextlib import nullcontext
-from dataclasses import replace
-
 import pytest
 
 from redis_ha.cli import secrets as task
 from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access, ApplicationUser
-from redis_ha.nodes import audit
 from redis_ha.operations import drift, rotation
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import APPLICATION
-from tests.unit.procedures.steps import Machines
 
 pytestmark = pytest.mark.slow
 
@@ -156,19 +151,17 @@ def test_user_who_has_left_the_inventory_does_not_block_later_rotations(fake):
 
 
 @pytest.fixture
-def on_machines(empty, monkeypatch):
+def on_machines(empty, in_production):
     """Return a function that rotates the passwords of production servers."""
-    monkeypatch.setattr(audit, "locked", nullcontext)
 
     def run(only="", **options):
-        environment = replace(empty.environment, provider=Machines(empty))
-        return rotation.rotate(environment, only, empty.on_step, empty.log, **options)
+        return rotation.rotate(empty.environment, only, empty.on_step, empty.log, **options)
 
     return run
 
 
 @pytest.mark.parametrize("finish", [False, True])
-def test_first_run_in_production_keeps_the_passwords_of_applications(fake, on_machines, finish):
+def test_first_run_in_production_keeps_the_passwords_of_applications(on_machines, fake, finish):
     fake.change(Access(users=(ApplicationUser(name="shop"),)))
     fake.provision()
     old = fake.environment.secrets
@@ -195,7 +188,7 @@ def test_first_run_in_production_keeps_the_only_password(empty, on_machines):
     assert accepted(fake, old, "default") == {False}
 
 
-def test_run_that_continues_an_interrupted_one_still_keeps_them(fake, on_machines):
+def test_run_that_continues_an_interrupted_one_still_keeps_them(on_machines, fake):
     old = fake.environment.secrets["user_app"]
     fake.world.interrupt_at = 8
     with pytest.raises(KeyboardInterrupt):
@@ -207,7 +200,7 @@ def test_run_that_continues_an_interrupted_one_still_keeps_them(fake, on_machine
 
 @pytest.mark.parametrize("state", ["no rotation", "after the first run", "interrupted"])
 @pytest.mark.parametrize("only", ["app", ""])
-def test_revoking_ends_every_password_that_was_valid(fake, on_machines, state, only):
+def test_revoking_ends_every_password_that_was_valid(on_machines, fake, state, only):
     leaked = {fake.environment.secrets["user_app"]}
     if state == "interrupted":
         fake.world.interrupt_at = 8
@@ -218,8 +211,7 @@ def test_revoking_ends_every_password_that_was_valid(fake, on_machines, state, o
     leaked.add(current := fake.environment.secrets["user_app"])
     thief = fake.add_application("app", current)
     fake.sleep(5)
-    environment = replace(fake.environment, provider=Machines(fake))
-    result = rotation.revoke(environment, only, fake.on_step, fake.log)
+    result = rotation.revoke(fake.environment, only, fake.on_step, fake.log)
     assert ("app" in result.created, result.created, result.waiting) == (True, result.done, {})
     assert [accepted(fake, password) for password in leaked] == [{False}] * len(leaked)
     assert (accepted(fake, fake.environment.secrets["user_app"]), thief.is_connected) == (
@@ -236,7 +228,7 @@ def test_revoking_the_only_password_in_the_middle_of_a_rotation(empty, on_machin
     assert (accepted(fake, leaked, "default"), fake.problems()) == ({False}, [])
 
 
-def test_output_says_what_was_created_and_removed_and_what_comes_next(fake, on_machines, capsys):
+def test_output_says_what_was_created_and_removed_and_what_comes_next(on_machines, fake, capsys):
     with pytest.raises(CheckFailed, match=r"connect env.* causes one failed request"):
         task._show_rotation(on_machines("app"))
     assert capsys.readouterr().out == "new passwords: app\nold passwords removed: none\n"

@@ -33,7 +33,7 @@ def test_folder_without_an_identity_needs_every_password(fake, change):
     forget_identity(fake)
     identity.require_own(fake.environment)
 
-    fake.load((*fake.save()[:3], copy))
+    fake.load((*fake.save()[:-1], copy))
     forget_identity(fake)
     identity.require_own(fake.environment, is_reading=True)
     with pytest.raises(RedisHaError, match=FOREIGN):
@@ -92,6 +92,6 @@ def test_copy_from_before_tls_or_users_is_refused(empty, access, is_stopped):
         fake.environment.provider.down(purge=False)
     fake.change(access)
     up(fake)
-    fake.load((*fake.save()[:3], copy))
+    fake.load((*fake.save()[:-1], copy))
     with pytest.raises(RedisHaError, match=OUTDATED):
         fake.provision()

@@ -2,20 +2,19 @@
 
 import inspect
 import shutil
-from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from ipaddress import ip_network
 
 import pytest
 
-from redis_ha import encryption, ports, secrets, state
+from redis_ha import encryption, secrets, state
 from redis_ha.cli.connect import connect
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.monitor import credentials
 from redis_ha.monitor.services import Machine, write_services
-from redis_ha.nodes import audit, certificates, identity
+from redis_ha.nodes import certificates, identity
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import lifecycle, renewal, rotation, saved_plan, secrets_export
 from redis_ha.operations.secrets_recovery import recover
@@ -26,7 +25,6 @@ from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 from tests.unit.procedures import sets
 from tests.unit.procedures.state_folders import OUTDATED, as_earlier_release, with_users_and_tls
-from tests.unit.procedures.steps import Machines
 
 pytestmark = pytest.mark.slow
 
@@ -44,7 +42,7 @@ class Operator:
     @property
     def environment(self):
         self.fake.world.operator = self.address
-        return replace(self.fake.open(self.topology, self.folder), provider=Machines(self.fake))
+        return self.fake.open(self.topology, self.folder)
 
     def edit(self, **keys):
         self.topology = self.topology.with_tables(replace(self.topology.table(Access), **keys))
@@ -82,10 +80,8 @@ class Operator:
 
 
 @pytest.fixture
-def team_on(empty, monkeypatch):
+def team_on(empty, in_production, monkeypatch):
     """Return a function that installs a set, and returns its first and its second operator."""
-    monkeypatch.setattr(audit, "locked", nullcontext)
-    monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
     for name in ("encrypt", "decrypt"):
         monkeypatch.setattr(encryption, name, lambda source, target, _: shutil.copy(source, target))
 
@@ -333,7 +329,7 @@ def test_old_inventory_needs_a_confirmation(team, empty, keys, difference):
         lifecycle.up(ben.run(ScriptRun.for_servers))
     with pytest.raises(CheckFailed, match=r"the table \[access\] on the nodes"):
         old_plan.require_same(ben.plan())
-    assert {*empty.events} == {"log in"}
+    assert empty.events == []
     assert difference in ben.plan().steps[0]
     ben.provision(confirm=bool)
     assert read_status(ben.environment).problems == []

@@ -5,12 +5,15 @@ import re
 
 import pytest
 
+from redis_ha import state
 from redis_ha.places import PROJECT
 from tests.unit.procedures.table import PROCEDURES
 
 FOLDER = PROJECT / "tests/golden/procedures"
 INCIDENTAL = re.compile(r".*: removes \S+\.py\n| \S+\.py\b|\d+ (?=files)")
 """The modules of the guard and their number, which say nothing about the procedure."""
+OF_STEPS = re.compile(r" due \(|^\d+ steps|…$|^nothing was changed;")
+"""The progress of a check. The transcript has its due steps in one line for each node."""
 
 
 def transcript(fake, procedure):
@@ -18,13 +21,14 @@ def transcript(fake, procedure):
     if procedure.check:
         fake.load(start)
         procedure.check(fake)
-        lines += ["# --check", *fake.lines]
+        lines += ["# --check", *(line for line in fake.lines if not OF_STEPS.search(line))]
         for name in fake.world.machines:
-            due = [step.step for step in fake.steps if (step.node, step.result) == (name, "due")]
+            due = re.findall(rf"^{name}: (.+) due \(", "\n".join(fake.lines), re.MULTILINE)
             lines += [f"{name} due: {' '.join(due)}"] if due else []
     fake.load(start)
     procedure.run(fake)
-    return INCIDENTAL.sub("", "\n".join([*lines, "# run", *fake.events, ""]))
+    text = "\n".join([*lines, "# run", *fake.events, ""])
+    return INCIDENTAL.sub("", text).replace(str(state.STATE), ".state")
 
 
 @pytest.mark.parametrize("name", PROCEDURES)

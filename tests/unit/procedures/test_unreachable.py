@@ -13,18 +13,10 @@ from redis_ha.monitor import reading
 from redis_ha.operations.status import read_status
 from redis_ha.roles.guard import REPLACED
 from tests.unit.builders import kinds
-from tests.unit.procedures.fake.fake_set import FakeProvider
+from tests.unit.procedures import sets
+from tests.unit.procedures.steps import lose
 
 NAMES = ("redis1", "redis2", "redis3")
-
-
-class Machines(FakeProvider):
-    """Existing machines: one that accepts no login may still run."""
-
-    problems = {}  # noqa: RUF012 - it stays empty
-
-    def log_in(self):
-        pass
 
 
 def with_delay(fake, delay_s, names, ports=(6379, 26379)):
@@ -52,10 +44,9 @@ def test_slow_link_gets_a_second_try(fake, names):
 
 @pytest.mark.parametrize("name", ["redis1", "redis3"])
 @pytest.mark.parametrize("cause", ["login", "reply"])
-def test_server_that_the_sentinels_reach_is_not_down(fake, name, cause):
+def test_server_that_the_sentinels_reach_is_not_down(in_production, fake, name, cause):
     environment = with_delay(fake, 60, [name] if cause == "reply" else [])
     fake.machine(name).is_reachable = cause == "reply"
-    environment = replace(environment, provider=Machines(fake.world.machines.values()))
     status = read_status(environment)
     message = refusal(environment, status)
     assert kinds(status.found.findings) == [("unreachable", name)] * 2
@@ -70,22 +61,22 @@ def test_failover_works_without_the_word_of_one_sentinel(fake):
     assert (kinds(found.findings), found.is_ready) == ([("unreachable", "redis3")], True)
 
 
-def test_no_login_to_any_machine_is_no_outage(fake):
+def test_no_login_to_any_machine_is_no_outage(in_production, fake):
     for machine in fake.world.machines.values():
         machine.is_reachable = False
-    environment = replace(fake.environment, provider=Machines(fake.world.machines.values()))
+    environment = fake.environment
     status = read_status(environment)
     assert kinds(status.found.findings) == [("unreachable", "")]
     assert " up`" not in refusal(environment, status)
 
 
 @pytest.mark.parametrize(
-    ("provider", "advice"), [(FakeProvider, "up` starts them"), (Machines, "or replace it")]
+    ("provider", "advice"), [("docker", "up` starts them"), ("hosts", "or replace it")]
 )
-def test_advice_for_a_lost_machine_fits_the_provider(fake, provider, advice):
-    environment = replace(fake.environment, provider=provider(fake.world.machines.values()))
-    provider([fake.machine("redis3")]).down(purge=False)
-    fake.sleep(10)
+def test_advice_for_a_lost_machine_fits_the_provider(empty, provider, advice):
+    empty.provider = provider
+    lose(sets.with_users(empty), "redis3")
+    environment = empty.environment
     assert advice in refusal(environment, read_status(environment))
 
 

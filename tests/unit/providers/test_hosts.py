@@ -127,7 +127,7 @@ def test_each_unusable_machine_has_a_line(machine: Machine) -> None:
     (machine.home / "login").write_text("damaged")
     lines = r"^2 machines cannot be used\n  redis1: no SSH .*\n  redis2: no SSH .*$"
     with pytest.raises(CheckFailed, match=lines):
-        two_servers(machine).is_up()
+        two_servers(machine).require_logins()
 
 
 def test_changed_host_key_stops(machine: Machine) -> None:
@@ -201,9 +201,10 @@ def test_refused_login_is_a_problem_of_one_machine(machine: Machine) -> None:
     provider = machine.provider(user="nobody", password="env:NOT_SET")
     (machine.home / "login").write_text("damaged")
     assert provider.running() == frozenset()
+    assert not provider.is_up()
     assert provider.problems["redis1"].endswith("login: not a private key")
     with pytest.raises(CheckFailed, match=r"^redis1: no SSH to ops@127\.0\.0\.1"):
-        provider.is_up()
+        provider.require_logins()
 
 
 def test_missing_program_is_named_with_its_package(machine: Machine, monkeypatch) -> None:

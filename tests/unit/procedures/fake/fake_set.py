@@ -1,27 +1,34 @@
 """A set of three nodes in memory, on which the real procedures run."""
 
+import inspect
 import re
+from contextlib import redirect_stderr, redirect_stdout
 from copy import deepcopy
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache, partial
+from io import StringIO
 
+import tasks
 from redis_ha import inventory, state
 from redis_ha.cluster.changing import restart
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading import query
 from redis_ha.nodes.environment import Environment
+from redis_ha.nodes.identity import INVENTORY
 from redis_ha.operations.status import read_status
-from redis_ha.providers import Choice, Provider, no_log
+from redis_ha.providers import HOSTS, Choice, Provider, no_log
 from redis_ha.provision import apply, plan, upgrade
+from redis_ha.provision.records import ACCESS_FILE
 from redis_ha.provision.request import ProvisionRequest
 from tests.unit.procedures.fake import connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.node import FakeNode
+from tests.unit.procedures.fake.production import ProductionServers
 from tests.unit.procedures.fake.world import Application, World
 
 PROVIDER = "docker"
-"""Fake machines are like containers: they have no kernel of their own."""
+"""By default fake machines are like containers. With `HOSTS` they are production servers."""
 APPLICATION = "192.0.2.99"
 
 
@@ -70,6 +77,17 @@ class FakeProvider(Provider):
                 machine.files.clear()
 
 
+@dataclass(frozen=True, kw_only=True)
+class FakeEnvironment(Environment):
+    fake: "FakeSet"
+
+    def with_inventory(self, topology):
+        other = self.fake.open(topology, self.folder)
+        return self._copy(
+            topology=topology, provider=other.provider, given_nodes=other.nodes, dead={}
+        )
+
+
 class FakeSet:
     """The machines are empty at first.
 
@@ -103,10 +121,14 @@ class FakeSet:
             spec.name: FakeNode(self._machine_for(spec), spec, topology.processes(spec))
             for spec in topology.nodes
         }
-        provider = FakeProvider([self._machine_for(spec) for spec in topology.nodes])
+        machines = [self._machine_for(spec) for spec in topology.nodes]
+        is_production = self.provider == HOSTS
+        provider = (
+            ProductionServers(nodes.values(), machines) if is_production else FakeProvider(machines)
+        )
         choice = Choice(self.provider, "as asked")
-        return Environment(
-            topology, choice, provider, folder, given_nodes=nodes, connect=self.connect
+        return FakeEnvironment(
+            topology, choice, provider, folder, given_nodes=nodes, connect=self.connect, fake=self
         )
 
     def _machine_for(self, spec):
@@ -120,6 +142,15 @@ class FakeSet:
     def change(self, *tables):
         """Replace tables of the inventory."""
         self.topology = self.topology.with_tables(*tables)
+
+    def run(self, task, **options):
+        """Call a task as the command line does once it has opened the environment."""
+        output = StringIO()
+        try:
+            with redirect_stdout(output), redirect_stderr(output):
+                inspect.unwrap(tasks.ns[task].body)(self.environment, **options)
+        finally:
+            self.lines.extend(line.strip() for line in output.getvalue().splitlines())
 
     def provision(self, **options):
         environment = self.environment
@@ -156,6 +187,7 @@ class FakeSet:
         for record in (
             self.events,
             self.world.refused_logins,
+            self.world.unlocked_events,
             self.world.node_commands,
             self.steps,
             self.lines,
@@ -210,11 +242,14 @@ class FakeSet:
         """Return the machines, the inventory and the state folder, for `load`."""
         paths = [path for path in state.STATE.rglob("*") if path.is_file()]
         files = {path.relative_to(state.STATE): path.read_bytes() for path in paths}
-        return deepcopy(self.world), self.topology, self.provider, files
+        return deepcopy(self.world), self.topology, self.provider, state.STATE, files
 
     def load(self, saved):
-        world, self.topology, self.provider, files = saved
+        world, self.topology, self.provider, folder, files = saved
         self.world = deepcopy(world)
+        for machine in self.world.machines.values():  # records name the folder of another test
+            for path in machine.files.keys() & {INVENTORY, ACCESS_FILE}:
+                machine.files[path] = machine.files[path].replace(bytes(folder), bytes(state.STATE))
         for path in state.STATE.rglob("*"):
             if path.is_file():
                 path.unlink()

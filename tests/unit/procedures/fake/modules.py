@@ -6,6 +6,7 @@ Each function takes the machine and the module's request, and yields lines of ou
 import json
 
 from redis_ha.backup.held_files import IDS
+from redis_ha.backup.history_files import BASE, COMMANDS
 from redis_ha.backup.merge.rules import Outcome
 from redis_ha.guard.history import UNDO_FOLDER
 from tests.unit.procedures.fake import rdb
@@ -19,13 +20,18 @@ HELD = f"{DATA}/{UNDO_FOLDER}/{IDS}"
 
 
 def temporary_server(machine, args):
-    if (keys := rdb.load(machine.files[args[-1]])) is None:
+    base = args[-2] if args[-1].endswith(COMMANDS) else args[-1]
+    if (keys := rdb.load(machine.files[base])) is None:
         yield json.dumps({"error": "Can't handle RDB format version"})
     else:
         yield json.dumps({"counts": {0: len(keys)}})
 
 
-def history_files(machine, ids=(), **_):
+def history_files(machine, ids=(), until=None, **_):
+    if until:
+        content = machine.files[f"{until[-1]}/{BASE}"] = rdb.dump(FLUSHED)
+        yield str(len(content))
+        return
     chain = {"name": "1", "since_s": 0, "until_s": machine.world.epoch_s, "is_current": True}
     selected = [FLUSH] if FLUSH["id"] in ids else []
     yield json.dumps([chain | {"deletions": [FLUSH], "selected": selected}])

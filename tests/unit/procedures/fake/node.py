@@ -11,6 +11,7 @@ from redis_ha.proc import LATE, Result
 from tests.unit.procedures.fake import guard, rdb
 from tests.unit.procedures.fake.machine import DATA
 from tests.unit.procedures.fake.modules import MODULES
+from tests.unit.procedures.fake.production import LockScript
 from tests.unit.procedures.fake.scripts import SCRIPTS, Call
 from tests.unit.procedures.fake.world import Refused, Unknown
 
@@ -203,6 +204,13 @@ class FakeNode(Node):
         for path in machine.below(DATA):
             if path.endswith(".rdb") and ".replaced-" not in path and "/restore/" not in path:
                 yield f"{machine.written_s} {path}"
+
+    def start(self, *argv, sudo):
+        _, _, _lock, _log, _time, operator, command, *_ = argv
+        return LockScript(self.machine, f"{operator} runs `{command}`")
+
+    def keep_open(self, stream):
+        pass
 
     def path(self, absolute):
         return self.layout.path(absolute)

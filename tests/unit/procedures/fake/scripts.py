@@ -225,6 +225,7 @@ SCRIPTS = {
     "proxy/1-provision.sh": prepare_proxy,
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
+    "common/kernel.sh": lambda *_: (),  # its kernels have the right settings
     "common/replaced.sh": lambda *_: (),  # nothing reads its copies
     "redis/try.sh": try_configs,
     "redis/stop.sh": stop,

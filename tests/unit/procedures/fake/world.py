@@ -53,6 +53,8 @@ class World:
         failing_command: the number of the one that times out without effect, counted from 1.
         before_step: what happens once when this many events and node commands have passed.
         open_gates: for each stop that the gate is running, whether it covers a machine's process.
+        locks: the command that has locked a production server, by the machine's name.
+        unlocked_events: the events of machines that no command had locked.
     """
 
     def __init__(self):
@@ -61,7 +63,7 @@ class World:
         self.now_s, self.interrupt_at = 1000.0, None
         self.changes = self._last_id = 0
         self.actions, self.records_commands = {}, True
-        self.open_gates = []
+        self.open_gates, self.locks, self.unlocked_events = [], {}, []
         self.operator = "192.0.2.1"
         self.node_commands, self.failing_command, self.before_step = [], None, {}
 
@@ -97,6 +99,8 @@ class World:
     def record(self, event, subject=""):
         """Record a change. Commands in a row that differ only in their subject are one event."""
         self.changes += 1
+        if event.split()[0] not in self.locks:
+            self.unlocked_events.append(event)
         self.now_s += CHANGE_S
         if subject and self.events and self.events[-1].startswith(f"{event} "):
             event = self.events.pop()
