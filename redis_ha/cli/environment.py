@@ -347,14 +347,17 @@ def restart(environment: Environment, rolling: bool = False, confirm: str = "") 
     """Restart Redis and Sentinel on all nodes."""
     from redis_ha.cluster.changing import restart as cluster_restart
     from redis_ha.cluster.reading import query
+    from redis_ha.cluster.reading.patience import patient
     from redis_ha.provision import programs
 
     if not rolling:
         require_permission(environment, "restart", confirm)
     environment = require_servers(environment)
-    staying = None if rolling else query.read_snapshot(environment, requires_password=False).master
-    unfinished_undo.confirm(environment, environment.nodes.keys() - {staying})
-    with environment.changing(), output.spinner("restarting") as log:
+    with environment.changing(), patient(), output.spinner("restarting") as log:
+        staying = (
+            None if rolling else query.read_snapshot(environment, requires_password=False).master
+        )
+        unfinished_undo.confirm(environment, environment.nodes.keys() - {staying})
         if rolling:
             cluster_restart.restart_rolling(environment, log)
             programs.reload_services(environment, note)
