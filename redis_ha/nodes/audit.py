@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from redis_ha.concurrency import run_each
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
@@ -17,9 +17,6 @@ from redis_ha.journal import command_line
 from redis_ha.nodes import Node, lease
 from redis_ha.nodes.lease import Claim, Lease, Unlockable
 from redis_ha.text import printable
-
-if TYPE_CHECKING:
-    from redis_ha.nodes.ssh import SshNode
 
 LOCK, LOG = "/run/redis-ha.lock", "/var/log/redis-ha.log"
 RESULTS = ("not ended", "connection lost", "interrupted", "failed", "ok")
@@ -69,17 +66,26 @@ def _reporting_loss() -> Iterator[None]:
 
 
 def _changes() -> list[str]:
-    steps = {held.name: ", ".join(dict.fromkeys(held.changes)) for held in lease.held.values()}
+    steps = {
+        name: ", ".join(dict.fromkeys(held.changes)) for name, held in _leases_by_name().items()
+    }
     lines = [f"  {node}: {names}" for node, names in steps.items() if names]
     return [CHANGED, *lines] if lines else []
 
 
 def log_change(node: str, step: str) -> None:
     """Log a step that has changed a node, if this process has locked it."""
+    if held := _leases_by_name().get(node):
+        held.changes.append(step)
+        held.log("changed", printable(step))
+
+
+def _leases_by_name() -> dict[str, Lease]:
+    """Return the first lease of each name: a removed machine may share that of its successor."""
+    leases: dict[str, Lease] = {}
     for held in lease.held.values():
-        if held.name == node:
-            held.changes.append(step)
-            held.log("changed", printable(step))
+        leases.setdefault(held.name, held)
+    return leases
 
 
 def operator() -> str:
@@ -92,19 +98,36 @@ def _lock_all(nodes: Sequence[Node]) -> None:
     # All sets of a machine share the lock and the log.
     instance = next((f" # {node.layout.instance}" for node in nodes if node.layout.instance), "")
     claim = Claim(LOCK, LOG, time, operator(), printable(command_line() + instance))
-    lease.held.update({node.address: Lease(cast("SshNode", node), claim) for node in nodes})
-    results = run_each(lease.held.values(), _take)
+    errors = _lock(nodes, claim)
+    if errors and len(errors) == len(nodes):
+        raise CheckFailed("; ".join(map(str, errors)))
+
+
+def extend_lock(nodes: Sequence[Node]) -> None:
+    """Also lock machines outside the inventory, if this command has locked any.
+
+    Raises:
+        RedisHaError: another command has locked one of them.
+    """
+    if held := next(iter(lease.held.values()), None):
+        _lock([node for node in nodes if node.address not in lease.held], held.claim)
+
+
+def _lock(nodes: Sequence[Node], claim: Claim) -> list[RedisHaError]:
+    """Lock machines, and return the errors of those that cannot be locked now."""
+    leases = {node.address: Lease(cast("lease.Lockable", node), claim) for node in nodes}
+    lease.held.update(leases)
+    results = run_each(leases.values(), _take)
     errors = [error for error in results.values() if error]
     for error in errors:
         if not isinstance(error, Unreachable):
             for held in lease.held.values():
                 held.log("refused", "")
             raise error
-    if errors and len(errors) == len(nodes):
-        raise CheckFailed("; ".join(map(str, errors)))
     for node in nodes:
         if isinstance(results[node.name], Unlockable):  # the other machines' locks have to do
             lease.held.pop(node.address).release("failed")
+    return errors
 
 
 def _take(held: Lease) -> None:

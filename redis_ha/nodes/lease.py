@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import astuple, dataclass
 from threading import Event, Thread
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from redis_ha.concurrency import SingleFlight
 from redis_ha.errors import Diagnosis, RedisHaError, Unreachable
@@ -17,7 +17,6 @@ from redis_ha.places import CMD, PROJECT
 from redis_ha.text import last_line
 
 if TYPE_CHECKING:
-    from redis_ha.nodes.ssh import SshNode
     from redis_ha.providers.ssh_login import Stream
 
 SCRIPT = PROJECT / "provision/hosts/lock.sh"
@@ -32,6 +31,19 @@ CHECK = (
 """Runs a command if its lease is valid. Its arguments: the lock, the lease, a name, the command."""
 held: dict[str, "Lease"] = {}
 """The leases of this process, by the address of their machine."""
+
+
+class Lockable(Protocol):
+    """A machine on which the script of the lock can keep running."""
+
+    @property
+    def name(self) -> str: ...
+
+    def start(self, *argv: str, sudo: bool = False) -> "Stream":
+        """Start a command that reads its standard input."""
+
+    def keep_open(self, stream: "Stream | None") -> None:
+        """Keep the connection of that command open."""
 
 
 class Unlockable(Unreachable):
@@ -57,8 +69,8 @@ class Lease:
         changes: the steps that have changed the machine.
     """
 
-    def __init__(self, node: "SshNode", claim: Claim) -> None:
-        self.name, self._node, self._claim = node.name, node, claim
+    def __init__(self, node: Lockable, claim: Claim) -> None:
+        self.name, self._node, self.claim = node.name, node, claim
         self.refusal: Diagnosis | None = None
         self.changes: list[str] = []
         self._stream: Stream | None = None
@@ -95,7 +107,7 @@ class Lease:
             keeps_lock: the lock lasts until it exits. Its child processes do not inherit that.
         """
         self.require()
-        lock, lease = self._claim.lock, f"{self._claim.time}/{self._turns - 1}"
+        lock, lease = self.claim.lock, f"{self.claim.time}/{self._turns - 1}"
         keeper = ("flock", "--shared", "--close", f"{lock}.scripts") if keeps_lock else ()
         return (*keeper, "sh", "-c", CHECK, lock, lease, name, *argv)
 
@@ -141,7 +153,7 @@ class Lease:
         if self.is_valid:
             return
         self._close()
-        start_s, args = time.time(), (*astuple(self._claim), str(LEASE_S), str(self._turns))
+        start_s, args = time.time(), (*astuple(self.claim), str(LEASE_S), str(self._turns))
         with ExitStack() as unless_locked:
             stream = unless_locked.enter_context(self._node.start("bash", "-s", *args, sudo=True))
             reply = self._ask(stream)
@@ -157,7 +169,7 @@ class Lease:
         """Run the script, and return its lines by their first word."""
         with suppress(OSError, EOFError):  # the output gives the reason
             stream.sendall(SCRIPT.read_bytes())
-        reply, problem = {}, f"cannot lock {self._claim.lock}"
+        reply, problem = {}, f"cannot lock {self.claim.lock}"
         with suppress(OSError, EOFError):
             for line in stream.makefile("rb"):  # a login shell may print lines first
                 word, _, rest = line.decode(errors="replace").strip().partition(" ")

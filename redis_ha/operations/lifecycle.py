@@ -21,7 +21,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
 from redis_ha.errors import CheckFailed, ConfirmationNeeded, Diagnosis, RedisHaError
 from redis_ha.monitor import credentials
-from redis_ha.nodes import identity, neighbours
+from redis_ha.nodes import audit, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
@@ -297,6 +297,8 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
         environment.provider.up(log)
         return removal
 
+    if previous:
+        audit.extend_lock([node for node in previous.removed if node.name in previous.running])
     if previous and environment.provider.pending_restarts().all_at_once:
         removal = _stop_all(previous.environment, Intent.STOP_ALL, log, change)
     elif previous and previous.removed:
