@@ -300,10 +300,9 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     if previous:
         audit.extend_lock([node for node in previous.removed if node.name in previous.running])
     if previous and environment.provider.pending_restarts().all_at_once:
-        removal = _stop_all(previous.environment, Intent.STOP_ALL, log, change)
+        removal = _stop_all(previous.environment, log, change)
     elif previous and previous.removed:
-        stopped = previous.environment.nodes.keys() - previous.running
-        removal = _stop_all(previous.environment.without(stopped), Intent.REMOVAL, log, change)
+        removal = _stop_removed(previous, log, change)
     else:
         removal = change()
     changes += (f"renamed {old} to {new}" for old, new in renamed.items())
@@ -315,8 +314,17 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     return removal
 
 
-def _stop_all(environment: Environment, intent: Intent, log: Log, work: Callable[[], T]) -> T:
-    return gate.at_once(environment, intent, log, map(Stop, environment.server_nodes), work)
+def _stop_removed(previous: PreviousSet, log: Log, work: Callable[[], T]) -> T:
+    running = previous.environment.without(previous.environment.nodes.keys() - previous.running)
+    stops = [Stop(node) for node in running.server_nodes if node in previous.removed]
+    staying = [node for node in running.server_nodes if node not in previous.removed]
+    return gate.at_once(running, Intent.REMOVAL, log, stops, work, staying=staying)
+
+
+def _stop_all(environment: Environment, log: Log, work: Callable[[], T]) -> T:
+    return gate.at_once(
+        environment, Intent.STOP_ALL, log, map(Stop, environment.server_nodes), work
+    )
 
 
 def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
@@ -411,5 +419,5 @@ def down(
             environment.require_logins()
             running = environment.nodes if environment.is_up() else environment.provider.running()
             stopped = environment.nodes.keys() - running
-            _stop_all(environment.without(stopped), Intent.STOP_ALL, log, stop)
+            _stop_all(environment.without(stopped), log, stop)
     application_servers.require_none_skipped(environment, roles.registry().values())

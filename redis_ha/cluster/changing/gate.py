@@ -90,8 +90,14 @@ def at_once(
     log: Log,
     stops: Iterable[Stop],
     work: Callable[[], Reply],
+    *,
+    staying: Iterable[Node] = (),
 ) -> Reply:
     """Prepare servers, have `work` stop or restart them at the same time, and return its result.
+
+    Args:
+        staying: nodes that are prepared too, because the data will depend on them. They must not
+            stop.
 
     Raises:
         RedisHaError: as for `save`; no server has stopped.
@@ -99,7 +105,7 @@ def at_once(
     steps, stops = intent.steps, list(stops)
     with patient():
         if steps.saving is not Saving.NOTHING:
-            kept = [stop for stop in stops if stop.saves]
+            kept = [*(stop for stop in stops if stop.saves), *map(Stop, staying)]
             for_each(kept, lambda stop: save(environment, stop, log, steps))
             _check_disks(environment, kept, steps, log)
         if steps.keeps_master:

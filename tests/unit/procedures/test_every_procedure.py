@@ -111,12 +111,20 @@ def test_procedure_changes_only_machines_that_it_has_locked(empty, name):
     assert empty.world.locks == {}
 
 
-def test_lock_of_another_command_stops_a_procedure(empty):
-    PROCEDURES["restart"].prepare(empty)
-    empty.world.locks["redis2"] = "ben runs `up`"
-    with pytest.raises(RedisHaError, match=r"redis2:? is locked: ben runs `up`"):
-        PROCEDURES["restart"].run(empty)
-    assert (empty.events, [*empty.world.locks]) == ([], ["redis2"])
+@pytest.mark.parametrize("name", ["restart", "removal"])
+def test_lock_of_another_command_stops_a_procedure(empty, name):
+    PROCEDURES[name].prepare(empty)
+    empty.world.locks["redis1"] = "ben runs `up`"
+    with pytest.raises(RedisHaError, match="is locked: ben runs `up`"):
+        PROCEDURES[name].run(empty)
+    assert (empty.events, [*empty.world.locks]) == ([], ["redis1"])
+
+
+def test_removal_opens_the_gate_only_for_the_removed_node(empty):
+    PROCEDURES["removal"].prepare(empty)
+    empty.after("redis1 stop redis", empty.machine("redis3").require_gate, "redis")
+    with pytest.raises(AssertionError, match="redis3: redis stops without the gate"):
+        PROCEDURES["removal"].run(empty)
 
 
 OF_THE_MOMENT = re.compile(
