@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -104,6 +105,7 @@ def _check_source(values: Values) -> None:
         ),
         **{name: replace(option, needs=("--from",)) for name, option in KEY_OPTIONS.items()},
     },
+    takes_over_with="yes",
 )
 @validated_by(_check_source)
 def up(
@@ -132,7 +134,6 @@ def up(
     from redis_ha.cli import move
     from redis_ha.cluster.changing import wait
     from redis_ha.encryption import Key
-    from redis_ha.nodes.release import downgrading
     from redis_ha.operations import lifecycle, move_in
     from redis_ha.provision.request import ProvisionRequest
     from redis_ha.provision.scripts import ScriptRun
@@ -142,17 +143,15 @@ def up(
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,
         may_evict=evict,
+        may_downgrade=downgrade,
+        announce_gap=partial(unfinished_undo.confirm, environment, yes=yes),
         confirm=output.confirm(yes=yes),
         confirm_tls=lambda _: confirm == environment.topology.name,
     )
     backup = (Path(from_).expanduser(), Key(key, key_command)) if from_ and not is_move else None
     steps, summary = output.Steps(), None
     run = ScriptRun.for_servers(environment, steps.add, progress, request)
-    with (
-        move.explaining_exit(environment),
-        downgrading(is_wanted=downgrade),
-        unfinished_undo.confirming(environment, yes=yes),
-    ):
+    with move.explaining_exit(environment):
         move_in.forget_unstarted(environment)
         if is_move:
             summary = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)

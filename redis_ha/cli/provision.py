@@ -72,7 +72,6 @@ def provision(
     """
     from redis_ha import providers
     from redis_ha.monitor import credentials
-    from redis_ha.nodes.release import downgrading
     from redis_ha.operations import saved_plan
     from redis_ha.provision import application_servers, apply
     from redis_ha.provision.request import ProvisionRequest
@@ -86,25 +85,24 @@ def provision(
     if change.renamed and (save or plan or not check):
         raise NotApplicable(f"{'; '.join(lines)}: run `{CMD} up` to apply this")
     steps = output.Steps(listed=check, verbose=verbose)
-    make_plan = partial(saved_plan.make, environment, selected, in_place=in_place)
-    with (
-        downgrading(is_wanted=downgrade),
-        environment.changing(only_here=check),
-        unfinished_undo.confirming(environment, yes=yes or check),
-        _writing(steps, json),
-        steps,
-    ):
+    announce_gap = partial(unfinished_undo.confirm, environment, yes=yes or check)
+    make_plan = partial(
+        saved_plan.make, environment, selected, in_place=in_place, announce_gap=announce_gap
+    )
+    lock = environment.changing(only_here=check, may_downgrade=downgrade)
+    with lock, _writing(steps, json), steps:
         if approved:
             approved.require_same(make_plan(lambda _: None))
         if save:
             made = make_plan(steps.add)
             made.write(Path(save).expanduser())
             lines += [*made.steps, f"plan: {save}"]
-        elif not change.renamed:  # otherwise their files are still under the old names
+        elif not change.renamed:  # renamed nodes cannot be checked until `up` moves their files
             request = ProvisionRequest(
                 is_check=check,
                 in_place=in_place,
                 may_evict=evict,
+                announce_gap=announce_gap,
                 is_planned=bool(approved),
                 confirm=output.confirm(yes=yes),
                 confirm_tls=lambda _: confirm == environment.topology.name,

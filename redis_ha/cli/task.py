@@ -265,13 +265,18 @@ def environment_task(
     group: TaskGroup,
     help: Options | None = None,  # noqa: A002 - Invoke's name for it
     words: tuple[str, ...] = (),
+    takes_over_with: str = "",
 ) -> Callable[[Body], CliTask]:
-    """Turn a function into a task. Its first parameter is an open `Environment`; see `task`."""
+    """Turn a function into a task. Its first parameter is an open `Environment`; see `task`.
+
+    Args:
+        takes_over_with: the option that confirms taking over the machines of a moved project.
+    """
 
     def decorate(body: Body) -> CliTask:
         @wraps(body)
         def with_environment(options: EnvironmentOptions, **values: Any) -> None:
-            takes_over = body.__name__ == "up" and bool(values.get("yes"))
+            takes_over = bool(values.get(takes_over_with))
             with options.opened(takes_over=takes_over) as environment:
                 body(environment, **values)
 

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
-from contextlib import AbstractContextManager
-from functools import partial
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import output
@@ -35,10 +33,3 @@ def confirm(
             raise ConfirmationNeeded(
                 "stopped to protect the undo; repeat the command once the undo is finished"
             )
-
-
-def confirming(environment: Environment, *, yes: bool) -> AbstractContextManager[None]:
-    """Return a block in which provisioning warns and asks before it causes a full sync."""
-    from redis_ha.provision import rollout
-
-    return rollout.announcing_history_gaps(partial(confirm, environment, yes=yes))

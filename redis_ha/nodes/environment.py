@@ -319,7 +319,12 @@ class Environment:
 
     @contextmanager
     def changing(
-        self, *, only_here: bool = False, is_owner: bool = True, during_move: bool = False
+        self,
+        *,
+        only_here: bool = False,
+        is_owner: bool = True,
+        during_move: bool = False,
+        may_downgrade: bool = False,
     ) -> Iterator[None]:
         """Lock the environment for a command that changes it.
 
@@ -329,6 +334,7 @@ class Environment:
             only_here: the command changes nothing on the nodes.
             is_owner: refuse servers that belong to another state folder.
             during_move: the command may run while a move from another server is unfinished.
+            may_downgrade: accept nodes that a newer release has provisioned.
         """
         if not (only_here or during_move):
             unfinished_move.require_none(self.folder)
@@ -340,7 +346,7 @@ class Environment:
                 if is_owner:
                     identity.require_own(self)
                     neighbours.require_own_name(self)
-            if not only_here:
+            if not (only_here or may_downgrade):
                 self.require_not_newer()
             yield
 

@@ -4,9 +4,7 @@ Its record is one of the files of the guard, so `provision` writes it and `diff`
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from redis_ha import __version__
@@ -20,7 +18,6 @@ from redis_ha.roles import guard, redis
 MANAGED = "# Managed by redis-ha"
 NUMBER = re.compile(r"\d{1,9}(\.\d{1,9})*")
 UPDATE = f"update redis-ha here, or go back to this release with `{CMD} up --downgrade`"
-_MAY_DOWNGRADE = ContextVar("may_downgrade", default=False)
 
 
 @dataclass(frozen=True)
@@ -86,24 +83,12 @@ def diagnose(others: Mapping[str, Installed]) -> list[Diagnosis]:
     return []
 
 
-@contextmanager
-def downgrading(*, is_wanted: bool) -> Iterator[None]:
-    """Allow changes to nodes of a newer release within the block, if requested."""
-    token = _MAY_DOWNGRADE.set(is_wanted)
-    try:
-        yield
-    finally:
-        _MAY_DOWNGRADE.reset(token)
-
-
 def require_not_newer(redis_nodes: Iterable[Node]) -> None:
     """Check that this release may change these nodes.
 
     Raises:
         NotApplicable: a newer release provisioned one of them.
     """
-    if _MAY_DOWNGRADE.get():
-        return
     others = read_others(redis_nodes)
     if any(installed.is_newer for installed in others.values()):
         raise NotApplicable(*diagnose(others))

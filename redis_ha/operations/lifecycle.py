@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import TypeVar
@@ -43,7 +43,7 @@ from redis_ha.provision import hooks as provision_hooks
 from redis_ha.provision.access import team, tls
 from redis_ha.provision.replacement import PreviousSet, Removal
 from redis_ha.provision.request import ProvisionRequest
-from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
+from redis_ha.provision.scripts import ScriptRun
 
 Display = AbstractContextManager[object]
 """Shows that work is in progress. It starts after the logins, which may ask for passwords."""
@@ -92,39 +92,19 @@ class UpResult:
             raise CheckFailed(f"{cause}: {problems[0]}", fix=fix)
 
 
-@dataclass
-class _Changes:
-    """What `up` has changed so far.
-
-    Args:
-        on_step: also receives each step.
-        updated: the nodes that a provisioning step has changed.
-        others: the changes that are not provisioning steps.
-    """
-
-    on_step: OnStep
-    updated: set[str] = field(default_factory=set)
-    others: list[str] = field(default_factory=list)
-
-    def add_step(self, step: StepResult) -> None:
-        if step.result == "changed":
-            self.updated.add(step.node)
-        self.on_step(step)
-
-    @contextmanager
-    def reported(self, environment: Environment) -> Iterator[None]:
-        """On an error, report what has changed in an existing set and what is still running."""
-        is_installed = bool(records.applied_here(environment))
-        try:
-            yield
-        except RedisHaError as error:
-            lines = [f"  {change}" for change in self.others]
-            if is_installed and self.updated:
-                lines.append(f"  updated {', '.join(sorted(self.updated))}")
-            if lines:
-                running = _still_running(environment)
-                error.details = [*error.details, "changed so far:", *lines, running]
-            raise
+@contextmanager
+def _reporting_changes(run: ScriptRun) -> Iterator[None]:
+    """On an error, report what has changed in an existing set and what is still running."""
+    is_installed = bool(records.applied_here(run.environment))
+    try:
+        yield
+    except RedisHaError as error:
+        lines = [f"  {change}" for change in run.changes.of_membership]
+        if is_installed and run.changes.nodes:
+            lines.append(f"  updated {', '.join(sorted({*run.changes.nodes}))}")
+        if lines:
+            error.details = [*error.details, audit.CHANGED, *lines, _still_running(run.environment)]
+        raise
 
 
 @dataclass(frozen=True)
@@ -160,13 +140,14 @@ def up(
     Raises:
         RedisHaError: the set is not up; `apply.provision` lists the reasons.
     """
-    environment, changes = run.environment, _Changes(run.on_step)
+    environment = run.environment
     request = replace(run.request, confirm=cache(run.request.confirm))  # ask each question once
-    run = replace(run, on_step=changes.add_step, request=request)
+    run = replace(run, request=request)
     _check_start(run, only_required=only_required)
     opened = source.opened(*backup) if backup else nullcontext()
-    with opened as file, environment.changing(), display, changes.reported(environment):
-        nodes = _start_nodes(run, file, changes.others, only_required=only_required)
+    lock = environment.changing(may_downgrade=request.may_downgrade)
+    with opened as file, lock, display, _reporting_changes(run):
+        nodes = _start_nodes(run, file, only_required=only_required)
         snapshot = _provision_servers(nodes, file)
         remaining = [*map(str, size_warnings(environment.topology)), *nodes.removal.remaining]
         remaining += map(str, data_disks.diagnose(nodes.run.environment))
@@ -180,12 +161,10 @@ def up(
 def start_nodes(run: ScriptRun) -> ScriptRun:
     """Do what `up` does before provisioning; return the run for that. The caller holds the lock."""
     _check_start(run, only_required=False)
-    return _start_nodes(run, None, [], only_required=False).run
+    return _start_nodes(run, None, only_required=False).run
 
 
-def _start_nodes(
-    run: ScriptRun, file: Source | None, changes: list[str], *, only_required: bool
-) -> _StartedNodes:
+def _start_nodes(run: ScriptRun, file: Source | None, *, only_required: bool) -> _StartedNodes:
     """Run the checks, change the nodes, and revert the leftovers of killed commands."""
     unusable = _check_machines(run, file)
     usable = replace(run, environment=run.environment.without(unusable))
@@ -193,7 +172,7 @@ def _start_nodes(
     with replacement.previous_set(usable.environment) as previous:
         request = _check_running_set(usable, previous, only_required=only_required)
         left_running = [*application_servers.left_running(usable.environment)] if previous else []
-        removal = _change_nodes(usable, previous, changes)
+        removal = _change_nodes(usable, previous)
         removal = replace(removal, remaining=[*removal.remaining, *left_running])
     with suspended():  # a leftover fault may be the reason for a silence
         is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
@@ -228,7 +207,7 @@ def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
         return {}
     neighbours.require_room(environment)
     problems = environment.provider.take_problems()
-    return machines.check_machines(environment, problems, run.on_step, run.log)
+    return machines.check_machines(environment, problems, run.report, run.log)
 
 
 def _check_inventory(run: ScriptRun, file: Source | None) -> None:
@@ -286,14 +265,14 @@ def _still_running(environment: Environment) -> str:
     return f"still running: {redis}, and {sentinels} of {len(snapshot.sentinels)} Sentinels"
 
 
-def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[str]) -> Removal:
+def _change_nodes(run: ScriptRun, previous: PreviousSet | None) -> Removal:
     """Stop the nodes that were removed from the inventory; rename and start the others."""
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
 
     def change() -> Removal:
         removal = replacement.begin(environment, previous, log) if previous else Removal()
-        changes.extend(removal.changes)
+        run.changes.of_membership.extend(removal.changes)
         environment.provider.up(log)
         return removal
 
@@ -305,8 +284,9 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
         removal = _stop_removed(previous, log, change)
     else:
         removal = change()
-    changes += (f"renamed {old} to {new}" for old, new in renamed.items())
-    environment.require_not_newer()  # stopped machines could not be checked earlier
+    run.changes.of_membership.extend(f"renamed {old} to {new}" for old, new in renamed.items())
+    if not run.request.may_downgrade:
+        environment.require_not_newer()  # stopped machines could not be checked earlier
     state.remember(environment.topology.name, environment.choice.name)
     if previous and (names := environment.provider.pending_restarts().before):
         current = previous.environment.without([node.name for node in previous.removed])

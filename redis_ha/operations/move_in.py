@@ -46,7 +46,7 @@ def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, displa
         CheckFailed: the switch is over, and the source may have taken writes since.
     """
     environment = run.environment
-    with environment.changing(during_move=True):
+    with environment.changing(during_move=True, may_downgrade=run.request.may_downgrade):
         record = unfinished_move.read(environment.folder)
         if record and record.is_promoted:
             _repeat(run, source, record, wanted, display)
@@ -216,7 +216,8 @@ def keep_copy(run: ScriptRun, record: MoveRecord, display: Display) -> None:
     )
     if not run.request.confirm(impact):
         raise ConfirmationNeeded(impact, fix="confirm with `--yes`")
-    with run.environment.changing(during_move=True), display:
+    lock = run.environment.changing(during_move=True, may_downgrade=run.request.may_downgrade)
+    with lock, display:
         _start_with_copy(run, record.save(run.environment.folder, phase=Phase.PROMOTED))
 
 

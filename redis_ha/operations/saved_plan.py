@@ -19,7 +19,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import apply, current_master, files, records, runtime_drift
 from redis_ha.provision.access import users
-from redis_ha.provision.request import ProvisionRequest
+from redis_ha.provision.request import AnnounceGap, ProvisionRequest
 from redis_ha.provision.scripts import OnStep, StepResult
 from redis_ha.roles.role import Role
 
@@ -83,7 +83,12 @@ class SavedPlan(BaseModel):
 
 
 def make(
-    environment: Environment, roles: Sequence[Role], on_step: OnStep, *, in_place: bool
+    environment: Environment,
+    roles: Sequence[Role],
+    on_step: OnStep,
+    *,
+    in_place: bool,
+    announce_gap: AnnounceGap | None = None,
 ) -> SavedPlan:
     """Return what `provision` would do now. Nothing is changed."""
     environment = environment.with_handover_of_nodes()  # state folders may assume other values
@@ -95,7 +100,9 @@ def make(
         if step.result == "due":
             due.add(f"{step.node}: {step.step}")
 
-    request = ProvisionRequest(is_check=True, is_planned=True, in_place=in_place)
+    request = ProvisionRequest(
+        is_check=True, is_planned=True, in_place=in_place, announce_gap=announce_gap
+    )
     apply.provision(environment, roles, add, lines.append, request)
     recorded = records.read(environment)
     plan = SavedPlan(

@@ -54,15 +54,17 @@ def apply_roles(
     _warn_about_memory(run)
     has_old_ports = _apply_firewall(run)
     snapshot = checks.check_servers(run, snapshot, changes_tls=is_complete and changes_tls)
-    with max_lag.raised_last(run, snapshot, install_changed):
-        snapshot = _prepare(run, snapshot)
-        change = plan_change(run, snapshot)
-        _claim_nodes(run, uses_state=uses_state)
-        make_change(run, change)
+    earlier_changes, lag = run.changes.count, max_lag.PostponedRaise.of(run, snapshot)
+    run, snapshot = _prepare(lag.begin(run), snapshot)
+    change = plan_change(run, snapshot)
+    _claim_nodes(run, uses_state=uses_state)
+    run = make_change(run, change)
+    run = lag.finish(run, install_changed)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
-    _clean_up(run, has_old_ports=has_old_ports)
-    return None if run.has_changed else snapshot
+    has_changed = run.changes.count > earlier_changes
+    _clean_up(run, has_changed=has_changed, has_old_ports=has_old_ports)
+    return None if has_changed else snapshot
 
 
 def provision(
@@ -156,7 +158,8 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
             )
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
-        complete = replace(run, roles=available, request=DEFAULT_REQUEST)
+        request = ProvisionRequest(announce_gap=run.request.announce_gap)
+        complete = replace(run, roles=available, request=request)
         _finish_changes(complete)
         _record(complete)
     return failures
@@ -175,20 +178,20 @@ def _apply_firewall(run: ScriptRun) -> bool:
     """
     return firewall.concerns(run.roles, run.environment) and firewall.apply(
         run.environment,
-        run.on_step,
+        run.report,
         run.log,
         is_check=run.is_check,
         is_planned=run.request.is_planned,
     )
 
 
-def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Make the changes that later checks need, and return the new snapshot.
+def _prepare(run: ScriptRun, snapshot: Snapshot) -> tuple[ScriptRun, Snapshot]:
+    """Make the changes that later checks need; return the run and the snapshot for those.
 
     The server that tests a file needs its package and its certificates. The file also depends on
     the phases of users and TLS, so an interrupted change of TLS is finished here.
     """
-    environment = run.environment
+    environment, earlier_changes = run.environment, run.changes.count
     _save_passwords(run)
     run.prepare()
     versions = processes.installed_versions(environment, snapshot)
@@ -198,11 +201,15 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     stored_data.close_gaps(run, snapshot)
     moved.stop_servers(run, snapshot)
     # A failover may have started while packages were installed.
-    snapshot = wait.snapshot_after_failover(environment, None if run.has_changed else snapshot)
+    is_stale = run.changes.count > earlier_changes
+    snapshot = wait.snapshot_after_failover(environment, None if is_stale else snapshot)
+    tls.save_changed(run, snapshot)
+    snapshot = tls.start_servers(run, snapshot) or snapshot
+    run = tls.begin_stopped(run, snapshot)
     snapshot = _prepare_tls(run, snapshot)
     if run.has_servers:
-        users.begin_stopped(run, snapshot)
-    return snapshot
+        run = users.begin_stopped(run, snapshot)
+    return run, snapshot
 
 
 @skipped_in_check
@@ -216,15 +223,11 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     During such a change the Sentinels cannot reach each other, so later waits would time out.
     """
     environment = run.environment
-    tls.save_changed(run, snapshot)
-    snapshot = tls.start_servers(run, snapshot) or snapshot
-    tls.begin_stopped(run, snapshot)
     expiry.retire_expiring(run, snapshot)
     certificates.install(run)
     if run.is_check or not tls.is_interrupted(run, snapshot):
         return snapshot
     tls.change(replace(run, roles=plan.available_roles(environment)), install_changed)
-    run.has_changed = True
     return query.read_snapshot(environment)
 
 
@@ -248,9 +251,9 @@ def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
 
 
 @skipped_in_check
-def _clean_up(run: ScriptRun, *, has_old_ports: bool) -> None:
+def _clean_up(run: ScriptRun, *, has_changed: bool, has_old_ports: bool) -> None:
     """Restore what restarted Sentinels have lost, and drop old files and firewall rules."""
-    if run.expects_master and run.has_changed:
+    if run.expects_master and has_changed:
         for_each(run.environment.redis_nodes, guard.remove_old_files)
     if run.has_servers:
         periods.shorten(run.environment)

@@ -152,8 +152,7 @@ def _start_and_load(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node])
 
     if stopped:
         run.log("starting Redis with its old configuration, to check that its keys fit the new one")
-        for_each(stopped, _start_unchanged)
-        run.has_changed = True
+        for_each(stopped, partial(_start_unchanged, run))
     if stopped or not has_loaded(snapshot):
         snapshot = wait.wait_for(run.environment, has_loaded)
     if not any(server.info.get("loading") == 0 for server in snapshot.nodes):
@@ -164,11 +163,12 @@ def _start_and_load(run: ScriptRun, snapshot: Snapshot, stopped: Sequence[Node])
     return snapshot
 
 
-def _start_unchanged(node: Node) -> None:
+def _start_unchanged(run: ScriptRun, node: Node) -> None:
     try:
         node.units.start(REDIS)
     except NotStarted as error:  # a renamed local node's file still refers to its old folder
         raise NotApplicable(replace(error.diagnosis, fix=OLD_VALUES_FIRST)) from None
+    run.changes.add(node.name)
 
 
 def _require_unused_databases(run: ScriptRun, snapshot: Snapshot, nodes: Sequence[Node]) -> None:

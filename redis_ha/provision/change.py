@@ -71,23 +71,27 @@ def plan_change(run: ScriptRun, snapshot: Snapshot) -> CheckedChange:
     return CheckedChange(snapshot, choice, files)
 
 
-def make_change(run: ScriptRun, change: CheckedChange, *, admits: bool = True) -> None:
+def make_change(run: ScriptRun, change: CheckedChange, *, admits: bool = True) -> ScriptRun:
     """Carry out a plan, and make a new one whenever the set no longer matches it.
 
     Args:
         admits: wait until the guards have a master. The Sentinels may then need other files.
+
+    Returns:
+        The run for the later steps, as from `users.change`.
     """
     _record_start(run, change)
     for attempt in count():
-        change = _change_live(run, change)
+        run, change = _change_live(run, change)
         snapshot = _changed_state(run, change) if attempt < gate.ATTEMPTS else None
         if snapshot is None:
             rollout.install(run, change.snapshot, change.files, change.choice.master)
             snapshot = _admit_servers(run, change) if admits else None
             admits = False
         if snapshot is None:
-            return
+            break
         change = plan_change(run, snapshot)
+    return run
 
 
 @skipped_in_check
@@ -99,7 +103,7 @@ def _record_start(run: ScriptRun, change: CheckedChange) -> None:
         records.begin_templates(run.environment, chain(*change.files.values()))
 
 
-def _change_live(run: ScriptRun, change: CheckedChange) -> CheckedChange:
+def _change_live(run: ScriptRun, change: CheckedChange) -> tuple[ScriptRun, CheckedChange]:
     """Prepare the data and change the running servers; return the change that remains."""
     master = change.choice.master
     files = live_settings.restore_default_user(run, change.snapshot, change.files, master)
@@ -109,10 +113,10 @@ def _change_live(run: ScriptRun, change: CheckedChange) -> CheckedChange:
     snapshot, files = inventory_changes.rename_master(run, snapshot, files, master)
     files = _persist_settings(run, snapshot, files, master) or files
     if run.has_servers:
-        snapshot, files = users.change(run, snapshot, files, master)
+        run, snapshot, files = users.change(run, snapshot, files, master)
     files = live_settings.apply_live_changes(run, snapshot, files, master)
     files = live_settings.apply_sentinel_changes(run, snapshot, files, master)
-    return replace(change, snapshot=snapshot, files=files)
+    return run, replace(change, snapshot=snapshot, files=files)
 
 
 @skipped_in_check
@@ -125,8 +129,7 @@ def _persist_settings(
     def save(node: Node) -> list[NodeFile]:
         start_s = now_s()
         if gate.save(run.environment, Stop(node), run.log):
-            run.on_step(StepResult(node.name, PERSIST_STEP, "changed", now_s() - start_s))
-            run.has_changed = True
+            run.report(StepResult(node.name, PERSIST_STEP, "changed", now_s() - start_s))
         return run.read_files(node, master)
 
     unsaved = [
@@ -170,6 +173,5 @@ def install_changed(run: ScriptRun, roles: Sequence[Role]) -> None:
     files = for_each(part.nodes, lambda node: part.read_files(node, master))
     changed = {file.target.role.name for texts in files.values() for file in texts if file.differs}
     # After an interruption a guard may have its new file, and still need its restart.
-    part.roles = [role for role in roles if role.name in changed or role.name == GUARD]
+    part = replace(run, roles=[role for role in roles if role.name in {*changed, GUARD}])
     make_change(part, plan_change(part, snapshot), admits=False)
-    run.has_changed = True

@@ -270,7 +270,7 @@ def _has_earlier_data(environment: Environment, node: Node) -> bool:
 def select(run: ScriptRun, node: Node) -> None:
     """Make the guard of a node treat its data as the newest."""
     node.run("install", "-D", "-m", "644", "/dev/null", node.path(CHOSEN), sudo=True)
-    run.has_changed = True
+    run.changes.add(node.name)
 
 
 def wait_for_guards(run: ScriptRun, choice: DataChoice) -> bool:

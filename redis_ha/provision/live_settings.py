@@ -161,7 +161,7 @@ def _switch_persistence(
     """
     wanted = "yes" if run.environment.topology.redis.is_append_only else "no"
     names = sorted(_new_persistence(settings, files), key=lambda name: name == master)
-    rollout.announce_history_gap(names)
+    rollout.announce_history_gap(run, names)
     for node in map(run.environment.node, names):
         run.log(f"{node.name}: Redis writes all data to its disk for `{APPEND_ONLY} {wanted}`")
         run.step(node, APPEND_ONLY, partial(_write_data, run, node))

@@ -5,9 +5,9 @@ do not, nor do guards without the hand-over. Normally, however, running servers 
 before the guards get their files.
 """
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import replace
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Self
 
 from redis_ha.cluster.state import Snapshot
 from redis_ha.guard.timing import FENCED_LAG_S
@@ -19,29 +19,43 @@ from redis_ha.roles.role import Role
 SETTING = "min-replicas-max-lag"
 
 
-@contextmanager
-def raised_last(
-    run: ScriptRun, snapshot: Snapshot, install: Callable[[ScriptRun, Sequence[Role]], None]
-) -> Iterator[None]:
-    """Keep the shortest lag during the block, which installs the guards; raise it afterwards.
+@dataclass(frozen=True)
+class PostponedRaise:
+    """The settings of the inventory, and the servers whose lag rises last."""
 
-    Args:
-        install: provisions the changed files of roles.
-    """
-    wanted = run.environment.topology.redis
-    if not (names := _servers_to_raise(run, snapshot)):
-        yield
-        return
-    shortest = replace(wanted, min_replicas_max_lag=redis.SHORTEST_LAG_S)
-    run.environment = run.environment.with_tables(shortest)
-    yield
-    run.environment = run.environment.with_tables(wanted)
-    run.log(f"{SETTING} rises to {wanted.min_replicas_max_lag} once all guards are up to date")
-    if run.is_check:
-        for name in names:
-            run.on_step(StepResult(name, STEP, "due", 0.0))
-    else:
-        install(run, [redis.ROLE])
+    wanted: redis.Redis
+    names: Sequence[str]
+
+    @classmethod
+    def of(cls, run: ScriptRun, snapshot: Snapshot) -> Self:
+        return cls(run.environment.topology.redis, _servers_to_raise(run, snapshot))
+
+    def begin(self, run: ScriptRun) -> ScriptRun:
+        """Return the run that installs the guards. It keeps the shortest lag."""
+        if not self.names:
+            return run
+        shortest = replace(self.wanted, min_replicas_max_lag=redis.SHORTEST_LAG_S)
+        return replace(run, environment=run.environment.with_tables(shortest))
+
+    def finish(
+        self, run: ScriptRun, install: Callable[[ScriptRun, Sequence[Role]], None]
+    ) -> ScriptRun:
+        """Raise the lag, and return the run with the settings of the inventory.
+
+        Args:
+            install: provisions the changed files of roles.
+        """
+        if not self.names:
+            return run
+        run = replace(run, environment=run.environment.with_tables(self.wanted))
+        lag_s = self.wanted.min_replicas_max_lag
+        run.log(f"{SETTING} rises to {lag_s} once all guards are up to date")
+        if run.is_check:
+            for name in self.names:
+                run.on_step(StepResult(name, STEP, "due", 0.0))
+        else:
+            install(run, [redis.ROLE])
+        return run
 
 
 def _servers_to_raise(run: ScriptRun, snapshot: Snapshot) -> list[str]:

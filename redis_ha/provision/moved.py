@@ -53,7 +53,8 @@ def _stop(run: ScriptRun, snapshot: Snapshot, moved: list[Node]) -> None:
     gate.at_once(run.environment, Intent.REMOVAL, run.log, map(Stop, moved), stop)
     master = current_master.find_master(run.environment, snapshot)
     for_each(moved, lambda node: _renew_sentinels(run, node, master))
-    run.has_changed = True
+    for node in moved:
+        run.changes.add(node.name)
 
 
 def _former_address(node: Node) -> str | None:

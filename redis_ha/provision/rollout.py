@@ -4,9 +4,7 @@ Nodes change in parallel on the first run, and whenever no file differs. A runni
 by node, and each node has to be back in sync before the next one changes.
 """
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
@@ -30,24 +28,12 @@ from redis_ha.roles.role import CONFIGURE, Role
 
 IN_PLACE = f"`{CMD} up --in-place` or `{CMD} provision --in-place` restarts it without a switchover"
 PROCESSES_STEP = "supervisord"
-Announce = Callable[[Collection[str]], None]
-_ANNOUNCE: ContextVar[Announce | None] = ContextVar("announce", default=None)
 
 
-@contextmanager
-def announcing_history_gaps(announce: Announce) -> Iterator[None]:
-    """Route `announce_history_gap` to a callback within the block. Its errors abort the run."""
-    token = _ANNOUNCE.set(announce)
-    try:
-        yield
-    finally:
-        _ANNOUNCE.reset(token)
-
-
-def announce_history_gap(names: Collection[str]) -> None:
+def announce_history_gap(run: ScriptRun, names: Collection[str]) -> None:
     """Announce that the history of these nodes is about to get a gap, as a full sync causes."""
-    if names and (announce := _ANNOUNCE.get()):
-        announce(names)
+    if names and run.request.announce_gap:
+        run.request.announce_gap(names)
 
 
 def install(
@@ -67,7 +53,7 @@ def install(
         down={server.name for server in snapshot.nodes if server.is_down},
         silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
     )
-    announce_history_gap(_restarted_as_replicas(stages, master if in_place else ""))
+    announce_history_gap(run, _restarted_as_replicas(stages, master if in_place else ""))
     if run.is_check:
         number = 0
         for stage in stages:
@@ -97,7 +83,7 @@ def restart_hung(run: ScriptRun, tasks: Sequence[Task], master: str) -> bool:
     """Run the parts of tasks that restart a hung server, one at a time; return True for any."""
     parts = (part for task in tasks for part in task.split())
     hung = [part for part in parts if any(one.is_overdue for one in _stop_of(run, part).servers)]
-    announce_history_gap({task.node for task in hung if task.restarts_redis})
+    announce_history_gap(run, {task.node for task in hung if task.restarts_redis})
     _one_by_one(run, hung, master, Intent.REPAIR)
     return bool(hung)
 
@@ -170,7 +156,7 @@ def restart_nodes(run: ScriptRun, provider: Provider, names: Collection[str]) ->
         TimedOut: a Redis did not come back; the remaining nodes are unchanged.
     """
     environment = run.environment
-    announce_history_gap({node.name for node in environment.redis_nodes} & {*names})
+    announce_history_gap(run, {node.name for node in environment.redis_nodes} & {*names})
     keeping_redis = {host.spec.name for host in provider.hosts() if REDIS in host.spec.roles}
 
     def stop_of(node: Node) -> Stop:

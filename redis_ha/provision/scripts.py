@@ -115,13 +115,32 @@ def process_flags(node: Node, names: tuple[str, ...]) -> tuple[str, ...]:
     )
 
 
-@dataclass
+@dataclass(frozen=True)
+class Changes:
+    """What a command has changed so far. All copies of its run add to the same record.
+
+    Args:
+        nodes: the node of each change. If the list has grown, an earlier snapshot is stale.
+        of_membership: descriptions of what `up` has done to remove or rename nodes.
+    """
+
+    nodes: list[str] = field(default_factory=list)
+    of_membership: list[str] = field(default_factory=list)
+
+    def add(self, node: str) -> None:
+        self.nodes.append(node)
+
+    @property
+    def count(self) -> int:
+        return len(self.nodes)
+
+
+@dataclass(frozen=True)
 class ScriptRun:
     """One provisioning run.
 
     Args:
         only_on: the nodes to change, or None for all.
-        has_changed: whether this run has changed anything so far.
     """
 
     environment: Environment
@@ -130,7 +149,7 @@ class ScriptRun:
     log: Log
     request: ProvisionRequest = DEFAULT_REQUEST
     only_on: frozenset[str] | None = None
-    has_changed: bool = field(default=False, init=False)
+    changes: Changes = field(default_factory=Changes)
 
     @classmethod
     def for_servers(
@@ -168,6 +187,12 @@ class ScriptRun:
         """Return True if the run ends with a master. During a move the guards stay off."""
         return self.has_servers and not self.request.starts_only_redis
 
+    def report(self, step: StepResult) -> None:
+        """Pass a finished step on, and record it if it has changed its node."""
+        if step.result == "changed":
+            self.changes.add(step.node)
+        self.on_step(step)
+
     def read_files(self, node: Node, master: str) -> list[NodeFile]:
         """Return the files that the roles have on a node, rendered for this master."""
         return provision_files.read_files(self.environment, node, master, self.roles)
@@ -192,10 +217,9 @@ class ScriptRun:
         start_s = now_s()
         if not self.is_check:
             change()
-            self.has_changed = True
             self.log(f"{node.name}: {name} changed ({now_s() - start_s:.1f} s)")
         result = "due" if self.is_check else "changed"
-        self.on_step(StepResult(node.name, name, result, now_s() - start_s))
+        self.report(StepResult(node.name, name, result, now_s() - start_s))
 
     def _prepare(self, node: Node) -> None:
         own_roles = [role for role in self.roles if role.is_on(node.spec)]
@@ -287,11 +311,10 @@ class ScriptRun:
         """Run a script, log its changes in one line, and return them."""
         start_s = now_s()
         if self.is_check:
-            changed = run_script(node, script, ("--check", *flags), self.on_step)
+            changed = run_script(node, script, ("--check", *flags), self.report)
         else:
             with node.journaled("provision", script.name.rpartition("/")[2]):
-                changed = run_script(node, script, flags, self.on_step, self.log)
-        self.has_changed = self.has_changed or bool(changed)
+                changed = run_script(node, script, flags, self.report, self.log)
         if not self.is_check and (text := describe(changed)):
             self.log(f"{node.name} {role}: {text} ({now_s() - start_s:.1f} s)")
         return changed

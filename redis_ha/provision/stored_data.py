@@ -144,7 +144,7 @@ def _link_folder(run: ScriptRun, node: Node, old: str, new: str) -> None:
     if old in names and new not in names:
         node.run("ln", "-sT", old, f"{folder}/{new}", sudo=True)
         run.log(f"{node.name}: {folder}/{new} is a link to the data in {old}")
-        run.has_changed = True
+        run.changes.add(node.name)
 
 
 def discard(run: ScriptRun, nodes: Sequence[Node]) -> None:
@@ -171,7 +171,7 @@ def stop_processes(run: ScriptRun, node: Node, names: Sequence[str]) -> None:
     )
     with uploaded(node, STOP_SCRIPT) as script:
         provision_scripts.run_script(node, script, flags, run.on_step)
-    run.has_changed = True
+    run.changes.add(node.name)
 
 
 def own_names(environment: Environment, node: Node) -> list[str]:
@@ -205,7 +205,7 @@ def save_data(
         copy = ("--copy", "yes") if as_copy else ()
         result = script.run(*flags, *copy, timeout_s=TRANSFER_S)
     run.log(f"{node.name}: {result.stdout.strip()}")
-    run.has_changed = True
+    run.changes.add(node.name)
 
 
 def load_snapshot(run: ScriptRun, node: Node, snapshot: str) -> None:
@@ -245,4 +245,4 @@ def _run_load_script(
             *node.provision_flags(),
             timeout_s=TRANSFER_S,
         )
-    run.has_changed = True
+    run.changes.add(node.name)

@@ -12,6 +12,7 @@ The next run resumes an interrupted change.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 
 import redis
@@ -74,15 +75,15 @@ def require_support(environment: Environment) -> None:
         )
 
 
-def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
+def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> ScriptRun:
     """Switch at once if no server is running: all of them start with their new files."""
     end = run.environment.next_tls.end
     if end is run.environment.tls.phase or _answering(snapshot):
-        return
+        return run
     if run.is_check:
-        run.environment = run.environment.with_tls(end)
-    else:
-        save_phase(run.environment.folder, end)
+        return replace(run, environment=run.environment.with_tls(end))
+    save_phase(run.environment.folder, end)
+    return run
 
 
 def is_interrupted(run: ScriptRun, snapshot: Snapshot) -> bool:
@@ -165,8 +166,7 @@ def change(run: ScriptRun, apply: Apply) -> None:
     apply(run, [role for role in run.roles if role.has_tls_fallback])
     begun_s = now_s()
     _change_servers(run, phase)
-    run.environment = environment.with_tls(phase.end)
-    apply(run, run.roles)
+    apply(replace(run, environment=environment.with_tls(phase.end)), run.roles)
     if phase is TlsPhase.ADDING:
         for_each(
             environment.redis_nodes,

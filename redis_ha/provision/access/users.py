@@ -11,7 +11,7 @@ Switching back takes the same steps in reverse order. The next run resumes an in
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from shlex import split
 
@@ -89,14 +89,14 @@ def as_wanted(environment: Environment) -> Environment:
     return environment.with_tls(environment.next_tls.end).planned(ends.get(phase, phase))
 
 
-def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
+def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> ScriptRun:
     """Begin the change if no server is running: all of them start with their new files.
 
     New nodes start with ACL users, unless the inventory says otherwise.
     """
     environment = run.environment
     if _servers(environment, snapshot):
-        return
+        return run
     phase = next_phase(environment)
     if (
         phase is not Phase.USERS
@@ -104,8 +104,7 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> None:
         and _is_new(environment)
     ):
         phase = Phase.USERS
-    if phase is not environment.phase:
-        _enter(run, phase)
+    return run if phase is environment.phase else _enter(run, phase)
 
 
 def _is_new(environment: Environment) -> bool:
@@ -116,11 +115,12 @@ def _is_new(environment: Environment) -> bool:
     )
 
 
-def _enter(run: ScriptRun, phase: Phase) -> None:
+def _enter(run: ScriptRun, phase: Phase) -> ScriptRun:
+    """Return a run that renders the files of a phase. A check does not save that phase."""
     if run.is_check:
-        run.environment = run.environment.planned(phase)
-    else:
-        save_phase(run.environment.folder, phase)
+        return replace(run, environment=run.environment.planned(phase))
+    save_phase(run.environment.folder, phase)
+    return run
 
 
 def check(environment: Environment, snapshot: Snapshot, files: LiveFiles) -> None:
@@ -138,16 +138,17 @@ def check(environment: Environment, snapshot: Snapshot, files: LiveFiles) -> Non
 
 def change(
     run: ScriptRun, snapshot: Snapshot, files: LiveFiles, master: str
-) -> tuple[Snapshot, LiveFiles]:
+) -> tuple[ScriptRun, Snapshot, LiveFiles]:
     """Change the users of running servers, and the logins of replicas and Sentinels.
 
     Returns:
-        The snapshot and the files after the change; with `--check`, the files as they would be.
+        The run, the snapshot and the files after the change. With `--check`, the run and the files
+        are as they would be.
     """
     environment = run.environment
     phase, servers = next_phase(environment), _servers(environment, snapshot)
     if phase is Phase.ONE_PASSWORD or not servers:
-        return snapshot, files
+        return run, snapshot, files
     planned = environment.planned(phase)
     commands = {
         server.name: tuple(_commands(environment, server, _wanted(planned, server, master)))
@@ -155,11 +156,11 @@ def change(
     }
     has_changed = _run_commands(run, servers, commands)
     if phase is Phase.USERS and not has_changed:
-        return snapshot, files
-    _enter(run, phase)
+        return run, snapshot, files
+    run = _enter(run, phase)
     if phase is not Phase.USERS:
         _use_new_logins(run, snapshot, phase, master)
-    return _read_again(run, snapshot, files, master)
+    return run, *_read_again(run, snapshot, files, master)
 
 
 @skipped_in_check

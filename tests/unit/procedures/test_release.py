@@ -4,7 +4,6 @@ import pytest
 
 from redis_ha import __version__
 from redis_ha.errors import NotApplicable
-from redis_ha.nodes.release import downgrading
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.operations import drift, lifecycle
 from redis_ha.operations.status import read_status
@@ -73,8 +72,7 @@ def test_newer_nodes_change_only_with_the_flag(fake, is_running):
     with pytest.raises(NotApplicable, match=r"redis-ha 99\.0\.0 provisioned .* --downgrade"):
         up(fake)
     assert fake.events == []
-    with downgrading(is_wanted=True):
-        up(fake)
+    fake.run("up", downgrade=True)
     assert findings(fake) == []
 
 

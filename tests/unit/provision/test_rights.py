@@ -58,4 +58,4 @@ def test_default_user_gets_missing_rights_back(
     assert [(step.node, step.step, step.result) for step in steps] == [
         ("redis1", "rights", result) for result in results
     ]
-    assert run.has_changed is (results == ["changed"])
+    assert run.changes.count == results.count("changed")

@@ -52,13 +52,18 @@ def test_run_waits_for_a_role_only_after_a_change(
     settled: list[str] = []
     monkeypatch.setattr(commander_provision, "payloads", lambda *_, is_check: {})
     monkeypatch.setattr(commander_provision, "settle", lambda _, node: settled.append(node.name))
-    monkeypatch.setattr(scripts, "run_script", lambda *_: ["commander"] * has_changed)
+
+    def run_script(node, _script, _flags, on_step, _log):
+        on_step(scripts.StepResult(node.name, "commander", "changed" if has_changed else "ok", 0))
+        return ["commander"] * has_changed
+
+    monkeypatch.setattr(scripts, "run_script", run_script)
     built = folders(tmp_path)
     make_folders(built)
     run = ScriptRun(built, [ROLE], lambda step: None, print)
     run.configure(Stage((Task("redis1", (ROLE,), ("commander",), ()),)))
     assert settled == (["redis1"] if has_changed else [])
-    assert run.has_changed is has_changed
+    assert run.changes.nodes == settled
 
 
 @pytest.mark.parametrize(
