@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Upgrade the packages of a Redis node, and restart processes that still run an old version.
-# usage: upgrade.sh [--check] --process NAME=UNIT,...; see ../common/role.sh
+# usage: upgrade.sh [packages|restart] [--check] --process NAME=UNIT,...; see ../common/role.sh
+#   packages, restart  do only that part
 #   --check  change nothing; print `package NAME FROM TO`, `held NAME FROM TO` and `restart PROCESS` lines
 # The packages need the same version of each other, so a hold on one keeps back all.
 # Processes restart in the order of the options: Redis first, then the Sentinels.
@@ -42,8 +43,8 @@ check() {
 	done
 }
 
-apply() {
-	local names held process
+upgrade() {
+	local names held
 	names=$(package_names)
 	if needs_stream "$names"; then dnf_stream "$STREAM"; fi
 	# shellcheck disable=SC2086  # words
@@ -51,6 +52,10 @@ apply() {
 	# shellcheck disable=SC2086  # words
 	[ -n "$held" ] || upgrade_packages $names
 	vendor
+}
+
+restart_outdated() {
+	local process
 	finish_restarts
 	# One after the other: a Sentinel needs its Redis when it starts
 	for process in "${PROCESSES[@]}"; do refresh "$process"; done
@@ -85,9 +90,19 @@ refresh() {
 }
 
 main() {
+	local part=both
+	if [[ ${1-} == packages || ${1-} == restart ]]; then
+		part=$1
+		shift
+	fi
 	parse_role "$@"
 	require_processes
-	if [ -n "$CHECK" ]; then check; else apply; fi
+	if [ -n "$CHECK" ]; then
+		check
+		return
+	fi
+	[ "$part" = restart ] || upgrade
+	[ "$part" = packages ] || restart_outdated
 }
 
 main "$@"

@@ -15,7 +15,7 @@ from redis_ha.errors import RedisHaError, Unreachable
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import other_instances
+from redis_ha.provision import other_instances, pending_edits
 from redis_ha.text import printable
 
 
@@ -68,7 +68,7 @@ class RestoreRequest:
                 at_s = history.parse_time(self.until, datetime.now().astimezone())
                 planning = rewind.planned(environment, at_s, log)
             else:
-                planning = undo.planned(environment, self.ids, log)
+                planning = undo.planned(pending_edits.left_pending(environment), self.ids, log)
             plan = stack.enter_context(planning)
             ended = () if self.without else hold.warnings(environment, environment.nodes)
             yield replace(plan, warnings=[*plan.warnings, *ended])

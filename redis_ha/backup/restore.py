@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import replace
 from functools import partial
 
 from redis_ha.backup import source, transfer, trial, unfinished_restore
@@ -23,10 +22,9 @@ from redis_ha.nodes import Node, facts, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, first_master, stored_data
-from redis_ha.provision.access import team
+from redis_ha.provision import first_master, stored_data
+from redis_ha.provision.cold_start import ColdStart
 from redis_ha.provision.files import DATA
-from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.guard import CHOSEN
 from redis_ha.roles.redis import NAME as REDIS
@@ -57,23 +55,25 @@ def planned(
         CheckFailed: a disk is too full.
         RedisHaError: the nodes cannot take the data.
     """
+    for_each(environment.redis_nodes, _require_installed)
+    start = ColdStart.checked(environment, log)
+    environment = start.run.environment
     require_loadable(environment, file)
     name, master = environment.topology.name, _master(environment, query.read_snapshot(environment))
 
     def apply(on_step: OnStep, log: Log) -> Done:
-        run = ScriptRun.for_servers(environment, on_step, log)
-        snapshot = replace_data(run, master, backup_loader(run, master, file))
+        reporting = start.reporting_to(on_step, log)
+        snapshot = replace_data(reporting, master, backup_loader(reporting.run, master, file))
         return Done(f"{name} has the data of {source.name(file)}", snapshot)
 
     for note in source.notes(file):
         log(note)
-    for_each(environment.redis_nodes, _require_installed)
     with transfer.scratch_folder(master) if is_check else upload_folder(master) as folder:
         loaded = source.upload(environment, master, file, folder, log, saves=not is_check)
         for_each(
             environment.redis_nodes, lambda node: transfer.require_room(node, source.size(file))
         )
-        steps = replacing_steps(master.name, "the data of the backup")
+        steps = replacing_steps(start, master.name, "the data of the backup")
         question, warnings = f"this replaces all data of {name}", [SESSIONS]
         if other := source.other_set(environment, file) or _other_mark(environment, master, loaded):
             question, warnings = f"{other}; {question}", [*warnings, other]
@@ -107,11 +107,12 @@ def _require_installed(node: Node) -> None:
         )
 
 
-def replacing_steps(master: str, new_data: str) -> list[str]:
+def replacing_steps(start: ColdStart, master: str, new_data: str) -> list[str]:
     """Return what `replace_data` will do."""
     return [
         "stop all servers, the Sentinels first: clients get no answer until the end",
         "add `.replaced-DATE` to the names of the current data on all nodes",
+        *([start.provisioning] if start.provisioning else []),
         f"start {master} as master with {new_data}",
         "start the replicas, which sync from it, and the Sentinels",
         "if the set does not come up, put the current data back",
@@ -146,7 +147,7 @@ def backup_loader(run: ScriptRun, master: Node, file: Source) -> Load:
 
 
 @patient()
-def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
+def replace_data(start: ColdStart, master: Node, load: Load) -> Snapshot:
     """Stop the set, and start it with the data in the `FOLDER` of a node.
 
     The next run continues an interrupted one.
@@ -155,13 +156,14 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
         CheckFailed: the set comes up with the new data, and is not healthy yet.
         RedisHaError: the set did not come up with them, and has its old data again.
     """
+    run = start.run
     environment, log = run.environment, run.log
-    team.require_agreement(environment, log)  # the run ends by applying the inventory
     stops, stop = map(Stop, environment.server_nodes), partial(_stop_all, run, master)
     before = gate.at_once(environment, Intent.STOP_ALL, log, stops, stop)  # the old data may return
     saved: Saved = {}
+    can_start = all_follow(before, master) and not start.provisioning
     try:
-        return _start_with(run, master, load, saved, can_start=all_follow(before, master))
+        return _start_with(start, master, load, saved, can_start=can_start)
     except RedisHaError as error:
         if _comes_up(environment, master):
             raise CheckFailed(
@@ -174,7 +176,7 @@ def replace_data(run: ScriptRun, master: Node, load: Load) -> Snapshot:
             ]
             raise
         log(f"the set did not come up; putting its old data back: {error}")
-        outcome = _put_back(run, master, saved, before)
+        outcome = _put_back(start, master, saved, before)
         raise RedisHaError(
             f"the set did not come up with the restored data: {error}", fix=outcome
         ) from None
@@ -205,13 +207,13 @@ def _stop_all(run: ScriptRun, master: Node) -> Snapshot:
 
 
 def _start_with(
-    run: ScriptRun, master: Node, load: Load, saved: Saved, *, can_start: bool
+    start: ColdStart, master: Node, load: Load, saved: Saved, *, can_start: bool
 ) -> Snapshot:
     """Start the stopped set with the uploaded data. The replicas save theirs while they load.
 
     Args:
         saved: gets the names of the old data.
-        can_start: the configuration has this master; otherwise `provision` starts the servers.
+        can_start: the files need no change; otherwise `start` changes them, and starts the servers.
     """
 
     def first(node: Node) -> bool:
@@ -220,7 +222,7 @@ def _start_with(
         _save_data(run, node, saved)
         return True
 
-    environment = run.environment
+    run, environment = start.run, start.run.environment
     # The master first: until it has the backup, `up` finds the old data on the others.
     _save_data(run, master, saved)
     load()
@@ -231,8 +233,7 @@ def _start_with(
     if all(have_started.values()):
         _start_all(environment)
     delete_upload(master)
-    request = ProvisionRequest(data_from=master.name)
-    return apply.provision_required(replace(run, request=request))
+    return start.finish(master.name)
 
 
 def _save_data(run: ScriptRun, node: Node, saved: Saved) -> None:
@@ -274,13 +275,13 @@ def _is_under_way(snapshot: Snapshot, master: str, needed: int) -> bool:
     return is_loading or (snapshot.master is not None and linked >= needed)
 
 
-def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> str:
+def _put_back(start: ColdStart, master: Node, saved: Saved, before: Snapshot) -> str:
     """Start the set with its old data; return the outcome.
 
     Args:
         before: the state in which it stopped. Without a master, the guards compare the data.
     """
-    environment = run.environment
+    run, environment = start.run, start.run.environment
     try:
         stored_data.discard(run, environment.server_nodes)
         for_each([*map(environment.node, saved)], lambda node: _put_back_on(run, node, saved))
@@ -293,10 +294,9 @@ def _put_back(run: ScriptRun, master: Node, saved: Saved, before: Snapshot) -> s
     try:
         if before.master:
             first_master.select(run, environment.node(before.master))
-        if all_follow(before, master):
+        if all_follow(before, master) and not start.provisioning:
             _start_all(environment)
-        request = ProvisionRequest(data_from=before.master)
-        apply.provision_required(replace(run, request=request))
+        start.finish(before.master)
     except RedisHaError as error:
         return f"it has its old data again, but: {error}"
     return "it runs with its old data again"
@@ -334,7 +334,7 @@ def _start_all(environment: Environment) -> None:
 
 
 def _start(node: Node, names: Iterable[str]) -> bool:
-    """Start servers with their current files; if that fails, `provision` finds the reason."""
+    """Start servers with their current files; if that fails, `ColdStart` finds the reason."""
     try:
         for name in names:
             node.units.start(name)

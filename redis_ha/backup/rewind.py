@@ -14,8 +14,8 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision.plan import required_roles
-from redis_ha.provision.scripts import OnStep, ScriptRun
+from redis_ha.provision.cold_start import ColdStart
+from redis_ha.provision.scripts import OnStep
 
 
 @contextmanager
@@ -25,18 +25,20 @@ def planned(environment: Environment, at_s: float, log: Log) -> Iterator[Plan]:
     Raises:
         RedisHaError: the time is outside the history or uncertain, or the data do not fit.
     """
+    start = ColdStart.checked(environment, log)
+    environment = start.run.environment
     name, description = environment.topology.name, f"the data of {shown(at_s)}"
     chain = _best(environment, fitting(history.read(environment), at_s))
     node = environment.node(chain.node)
 
     def apply(on_step: OnStep, log: Log) -> Done:
-        run = ScriptRun(environment, required_roles(), on_step, log)
-        load = restore.loader(run, node, manifest=MANIFEST)
-        return Done(f"{name} has {description}", restore.replace_data(run, node, load))
+        reporting = start.reporting_to(on_step, log)
+        load = restore.loader(reporting.run, node, manifest=MANIFEST)
+        return Done(f"{name} has {description}", restore.replace_data(reporting, node, load))
 
     with restore.upload_folder(node) as folder:
         keys = _build(environment, node, (chain.name, at_s, folder), log)
-        steps = restore.replacing_steps(node.name, description)
+        steps = restore.replacing_steps(start, node.name, description)
         question = f"this replaces all data of {name}"
         yield Plan(question, steps, apply, count_keys(environment, node), keys, chain.warnings)
 

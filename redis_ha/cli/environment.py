@@ -347,12 +347,13 @@ def restart(environment: Environment, rolling: bool = False, confirm: str = "") 
     from redis_ha.cluster.changing import restart as cluster_restart
     from redis_ha.cluster.reading import query
     from redis_ha.cluster.reading.patience import patient
-    from redis_ha.provision import programs
+    from redis_ha.provision import checks, programs
 
     if not rolling:
         require_permission(environment, "restart", confirm)
     environment = require_servers(environment)
     with environment.changing(), patient(), output.spinner("restarting") as log:
+        environment = checks.before_restart(environment)
         staying = (
             None if rolling else query.read_snapshot(environment, requires_password=False).master
         )

@@ -19,9 +19,9 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient, suspended
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
-from redis_ha.errors import CheckFailed, ConfirmationNeeded, Diagnosis, RedisHaError
+from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
 from redis_ha.monitor import credentials
-from redis_ha.nodes import audit, identity, neighbours
+from redis_ha.nodes import audit, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
@@ -29,8 +29,8 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, no_
 from redis_ha.provision import (
     application_servers,
     apply,
+    capacity,
     checks,
-    config_check,
     inventory_changes,
     machines,
     other_instances,
@@ -40,9 +40,8 @@ from redis_ha.provision import (
     rollout,
 )
 from redis_ha.provision import hooks as provision_hooks
-from redis_ha.provision.access import team, tls
+from redis_ha.provision.checks import Scope
 from redis_ha.provision.replacement import PreviousSet, Removal
-from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
 
 Display = AbstractContextManager[object]
@@ -141,13 +140,14 @@ def up(
         RedisHaError: the set is not up; `apply.provision` lists the reasons.
     """
     environment = run.environment
-    request = replace(run.request, confirm=cache(run.request.confirm))  # ask each question once
+    confirm = cache(run.request.confirm)  # ask each question once
+    request = replace(run.request, confirm=confirm, only_required=only_required)
     run = replace(run, request=request)
-    _check_start(run, only_required=only_required)
+    _log_in(run)
     opened = source.opened(*backup) if backup else nullcontext()
     lock = environment.changing(may_downgrade=request.may_downgrade)
     with opened as file, lock, display, _reporting_changes(run):
-        nodes = _start_nodes(run, file, only_required=only_required)
+        nodes = _start_nodes(run, file)
         snapshot = _provision_servers(nodes, file)
         remaining = [*map(str, size_warnings(environment.topology)), *nodes.removal.remaining]
         remaining += map(str, data_disks.diagnose(nodes.run.environment))
@@ -160,95 +160,49 @@ def up(
 
 def start_nodes(run: ScriptRun) -> ScriptRun:
     """Do what `up` does before provisioning; return the run for that. The caller holds the lock."""
-    _check_start(run, only_required=False)
-    return _start_nodes(run, None, only_required=False).run
+    _log_in(run)
+    return _start_nodes(run, None).run
 
 
-def _start_nodes(run: ScriptRun, file: Source | None, *, only_required: bool) -> _StartedNodes:
+def _start_nodes(run: ScriptRun, file: Source | None) -> _StartedNodes:
     """Run the checks, change the nodes, and revert the leftovers of killed commands."""
-    unusable = _check_machines(run, file)
+    if file:
+        new_set.begin(run.environment, file)
+    # Starting from a backup confirms that the old machines are gone.
+    unusable = _admit_machines(run, plan.always_confirm if file else run.request.confirm)
     usable = replace(run, environment=run.environment.without(unusable))
-    _check_inventory(usable, file)
+    if file:
+        new_set.require_new(usable.environment, file)
     with replacement.previous_set(usable.environment) as previous:
-        request = _check_running_set(usable, previous, only_required=only_required)
+        usable = checks.before_change(usable, Scope.NODES, previous)
         left_running = [*application_servers.left_running(usable.environment)] if previous else []
         removal = _change_nodes(usable, previous)
         removal = replace(removal, remaining=[*removal.remaining, *left_running])
     with suspended():  # a leftover fault may be the reason for a silence
         is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
-    started = replace(run, environment=usable.environment.with_handover_of_nodes(), request=request)
+    started = replace(usable, environment=usable.environment.with_handover_of_nodes())
     return _StartedNodes(started, unusable, removal, is_undone)
 
 
-def _check_start(run: ScriptRun, *, only_required: bool) -> None:
+def _log_in(run: ScriptRun) -> None:
     """Ask for confirmation and log in, before taking the lock and showing progress."""
-    config_check.require_complete_templates(run.environment.topology)
     inventory_changes.confirm_new_environment(run.environment, run.request.confirm)
     run.environment.provider.log_in()
-    if not only_required:
-        _require_sources(run.environment)
 
 
-def _require_sources(environment: Environment) -> None:
-    """Check what roles need on this machine, before any node is created."""
-    for role in roles.registry():
-        if require_sources := provision_hooks.REQUIRE_SOURCES.of(role):
-            require_sources(environment)
+def _admit_machines(run: ScriptRun, confirm: plan.Confirm) -> dict[str, str]:
+    """Find out which machines `up` can use; return the problems of application servers, by name.
 
-
-def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
-    """Check existing machines; return the problems of machines that run no server, by name."""
+    This is more than a check: it may forget lost machines, or install packages on usable ones.
+    """
     environment = run.environment
-    if file:
-        new_set.begin(environment, file)
-    # Starting from a backup confirms that the old machines are gone.
-    replacement.require_known_machines(environment, bool if file else run.request.confirm)
+    environment.provider.check()
+    replacement.require_known_machines(environment, confirm)
     if not isinstance(environment.provider, ExistingMachines):
         return {}
     neighbours.require_room(environment)
     problems = environment.provider.take_problems()
     return machines.check_machines(environment, problems, run.report, run.log)
-
-
-def _check_inventory(run: ScriptRun, file: Source | None) -> None:
-    """Refuse an inventory that cannot be applied, before any node is changed."""
-    environment = run.environment
-    application_servers.require_no_lockout(environment)
-    if file:
-        new_set.require_new(environment, file)
-    team.require_agreement(environment, run.log, run.request.confirm)
-    environment.provider.check()
-    tls.require_support(environment)
-    identity.require_no_other_set(environment)
-
-
-def _check_running_set(
-    run: ScriptRun, previous: PreviousSet | None, *, only_required: bool
-) -> ProvisionRequest:
-    """Run the checks that need the servers as they are now; return the request with the result."""
-    if not only_required:
-        _confirm_impact(run, previous)
-    if not previous:
-        return run.request
-    return replace(run.request, keys_fit=checks.check_previous(run, previous))
-
-
-def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
-    """Confirm up front how later steps will affect users, as far as the running nodes show."""
-    environment, request = run.environment, run.request
-    running = environment.provider.running()
-    for role in plan.optional_roles(environment):
-        is_running = all(node.name in running for node in environment.nodes_with(role.name))
-        try:
-            if is_running and not plan.role_obstacle(environment, role):
-                plan.confirm_impact(environment, role, request.confirm)
-        except ConfirmationNeeded:
-            raise
-        except RedisHaError:  # an optional role must not block the servers; its own run reports it
-            continue
-    if running and environment.next_tls is not environment.tls.phase:
-        current = previous or PreviousSet(environment, (), running)
-        tls.confirm_clients(current.environment, current.read_snapshot(), request.confirm_tls)
 
 
 def _still_running(environment: Environment) -> str:
@@ -278,6 +232,8 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None) -> Removal:
 
     if previous:
         audit.extend_lock([node for node in previous.removed if node.name in previous.running])
+    if previous and run.request.keys_fit:  # now, because a rename may stop the servers
+        capacity.rewrite_files(*checks.on_previous_set(run, previous))
     if previous and environment.provider.pending_restarts().all_at_once:
         removal = _stop_all(previous.environment, log, change)
     elif previous and previous.removed:

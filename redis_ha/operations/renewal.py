@@ -11,12 +11,13 @@ from redis_ha.monitor import credentials
 from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import Log
-from redis_ha.provision import application_servers, apply, plan
-from redis_ha.provision.access import certificates, team
+from redis_ha.providers import Log, no_log
+from redis_ha.provision import application_servers, apply, checks, plan
+from redis_ha.provision.access import certificates
 from redis_ha.provision.access.clients import other_clients
 from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import OnStep, ScriptRun
+from redis_ha.roles import sentinel
 
 
 @patient()
@@ -28,6 +29,7 @@ def renew(environment: Environment, on_step: OnStep, log: Log) -> None:
     """
     environment = environment.accepting_expired()
     identity.require_own(environment)
+    environment = _check_sentinels(environment)
     store = certificates.store_of(environment)
     hung.require_none(environment)
     certificates.follow_nodes(environment, store)
@@ -57,8 +59,8 @@ def replace_authority(
     """
     environment = environment.accepting_expired()
     store = certificates.store_of(environment)
+    environment = _check_sentinels(checks.before_new_credentials(environment, log))
     identity.join(environment)
-    team.require_agreement(environment, log)
     application_servers.require_no_lockout(environment, certificates.NEW_CA)
     hung.require_none(environment)
     store.prepare_authority()
@@ -76,6 +78,12 @@ def replace_authority(
         raise CheckFailed(f"{need}; then run `{CMD} certificates.renew --ca --yes`")
     store.use_next_authority()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
+
+
+def _check_sentinels(environment: Environment) -> Environment:
+    """Only the Sentinels restart for a certificate."""
+    run = ScriptRun(environment, [sentinel.ROLE], lambda _: None, no_log)
+    return checks.before_change(run, checks.Scope.RENEWAL).environment
 
 
 def _install(environment: Environment, on_step: OnStep, log: Log) -> None:

@@ -48,8 +48,7 @@ from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
-from redis_ha.provision import application_servers, apply, plan
-from redis_ha.provision.access import team
+from redis_ha.provision import application_servers, apply, checks, plan
 from redis_ha.provision.access.logins import rotating_users, secrets_of, user_names
 from redis_ha.provision.access.users import SAVE, Commands, renew_links
 from redis_ha.provision.scripts import OnStep
@@ -133,13 +132,21 @@ def _started(environment: Environment, only: str) -> list[str]:
 def _rotate(
     environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool
 ) -> Rotation:
+    checked = checks.before_new_credentials(environment, log)
+    rotation = _change_passwords(checked, only, on_step, log, finish=finish)
+    environment.reload_secrets()  # the checks may have returned a copy
+    return rotation
+
+
+def _change_passwords(
+    environment: Environment, only: str, on_step: OnStep, log: Log, *, finish: bool
+) -> Rotation:
     if started := _started(environment, only):
         log(f"continuing the earlier rotation of {', '.join(started)}")
     changing = [only] if only else started or user_names(environment)
     beginning = [user for user in changing if user not in started]
     names = [name for user in beginning for name in secrets_of(user)]
     identity.join(environment)
-    team.require_agreement(environment, log)
     environment.secrets.save(environment.folder)
     prepared = secrets.prepare_rotation(environment.folder, names)
     identity.publish(environment)

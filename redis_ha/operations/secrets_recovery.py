@@ -42,7 +42,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, TlsPhase
 from redis_ha.places import CMD
 from redis_ha.providers import Log
-from redis_ha.provision import apply, plan, records, replacement
+from redis_ha.provision import apply, checks, plan, records, replacement
 from redis_ha.provision.access import team
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.provision.scripts import OnStep
@@ -120,7 +120,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     replaced = _recover_passwords(environment, files)
     credentials.assume_issued(environment)
     state.remember(environment.topology.name, environment.choice.name)
-    _admit_operator(environment, log)
+    _admit_operator(checks.before_restart(environment), log)
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
     environment = environment.with_handover_of_nodes()
     apply.provision(environment, plan.available_roles(environment), on_step, log)

@@ -22,7 +22,6 @@ from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
     application_servers,
     checks,
-    config_check,
     guard,
     holes,
     machines,
@@ -51,6 +50,8 @@ def apply_roles(
     """
     uses_state = checks.uses_state(run)  # before the passwords are saved
     is_complete = {*plan.available_roles(run.environment)} <= {*run.roles}
+    if uses_state and not run.is_check:
+        identity.join(run.environment)
     _warn_about_memory(run)
     has_old_ports = _apply_firewall(run)
     snapshot = checks.check_servers(run, snapshot, changes_tls=is_complete and changes_tls)
@@ -98,9 +99,7 @@ def provision(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node did not get back in sync after its change.
     """
-    config_check.require_complete_templates(environment.topology)
-    run = checks.start_run(ScriptRun(environment, roles, on_step, log, request))
-    checks.require_agreement(run)
+    run = checks.before_change(ScriptRun(environment, roles, on_step, log, request))
     rollout.announce_restarts(run)
     changes_servers = run.has_servers and not run.is_check
     with patient(is_on=changes_servers):
@@ -120,17 +119,16 @@ def provision_required(run: ScriptRun) -> Snapshot:
     """Provision the required roles, and return the state of the set once it is healthy.
 
     The Sentinels then forget unexpected servers that have stopped. Running ones are left alone.
-    The caller must first call `team.require_agreement` and `neighbours.require_room`, and record
-    the inventory afterwards.
+    The inventory stays recorded as pending, because the other roles and nodes may not have it.
 
     Raises:
         RedisHaError: a script failed, or a password was rejected.
         TimedOut: all servers are running, but the set is not healthy.
     """
     # A change of TLS needs the optional roles too, so `provision_optional` makes it.
-    snapshot = apply_roles(checks.start_run(run), changes_tls=False)
+    snapshot = apply_roles(checks.before_change(run), changes_tls=False)
     if restart.restart_overdue(run.environment, run.environment.server_nodes, run.log):
-        snapshot = apply_roles(checks.start_run(run), changes_tls=False)
+        snapshot = apply_roles(checks.before_change(run), changes_tls=False)
     snapshot = wait_healthy(run.environment, snapshot=snapshot)
     return restart.reset_sentinels(run.environment, snapshot, run.log)
 
@@ -147,7 +145,7 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
     tls.confirm_clients(environment, snapshot, run.request.confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            apply_roles(checks.start_run(replace(run, roles=[role])), snapshot)
+            apply_roles(checks.before_change(replace(run, roles=[role])), snapshot)
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:

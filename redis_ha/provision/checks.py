@@ -1,25 +1,34 @@
-"""The checks of a provisioning run. They change nothing on a running server."""
+"""The checks before a change. They change nothing.
 
-from collections.abc import Sequence
+Each command that restarts a server or installs its files calls `before_change` before its first
+change. `down` does not. Two checks need the first steps of provisioning, and follow before a
+working server stops: `check_servers` needs the firewall, and `require_safe` the packages.
+"""
+
 from dataclasses import replace
+from enum import Enum, auto
 from functools import partial
 
+from redis_ha import roles
 from redis_ha.cluster.changing import misplaced_data
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import NotApplicable
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.nodes import identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
 from redis_ha.provision import (
+    application_servers,
     capacity,
     config_check,
     guard,
+    hooks,
     inventory_changes,
     live_settings,
     machines,
+    pending_edits,
     plan,
     repair,
     replacement,
@@ -31,17 +40,69 @@ from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.replacement import PreviousSet
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles.role import Role
 
 
-def start_run(run: ScriptRun) -> ScriptRun:
-    """Check the request and the state folder, and return the run with what the nodes report."""
-    _check_request(run.environment, run.roles, run.request)
-    # This run replaces expired certificates.
-    run = replace(run, environment=run.environment.with_handover_of_nodes().accepting_expired())
-    if uses_state(run):
-        _require_own(run)
+class Scope(Enum):
+    """What a command is about to do."""
+
+    RESTART = auto()
+    """Restart servers with the files that they have."""
+    RENEWAL = auto()
+    """The same, with new certificates."""
+    FILES = auto()
+    """Apply the inventory to running nodes."""
+    COLD_START = auto()
+    """Stop all servers, and only then apply the inventory."""
+    NODES = auto()
+    """Create, start or remove nodes. Some cannot be asked yet, so `FILES` follows once they run."""
+
+
+def before_change(
+    run: ScriptRun, scope: Scope = Scope.FILES, previous: PreviousSet | None = None
+) -> ScriptRun:
+    """Check that a change is safe and agreed, and return the run that may make it.
+
+    If the servers keep their files, that run leaves the edits of the inventory pending.
+
+    Args:
+        previous: the set as it is now, if its nodes are about to change.
+
+    Raises:
+        RedisHaError: the change is refused.
+    """
+    if scope in (Scope.RESTART, Scope.RENEWAL):
+        run = replace(run, environment=pending_edits.left_pending(run.environment))
+        with_tls = scope is Scope.RESTART
+        for_each(run.nodes, partial(config_check.require_startable, run, with_tls=with_tls))
+        return run
+    _check_inventory(run)
+    if scope is Scope.NODES:
+        application_servers.require_no_lockout(run.environment)
+        return _check_change_of_nodes(_with_agreement(run), previous)
+    run = _with_agreement(_check_running_nodes(run))
+    if run.has_servers:
+        for_each(run.nodes, partial(config_check.require_valid_directives, run))
+    if scope is Scope.COLD_START:
+        _check_cold_start(run)
     return run
+
+
+def before_restart(environment: Environment) -> Environment:
+    """Call `before_change` for a command that restarts all servers without a provisioning run."""
+    run = ScriptRun.for_servers(environment, lambda _: None)
+    return before_change(run, Scope.RESTART).environment
+
+
+def before_new_credentials(environment: Environment, log: Log) -> Environment:
+    """Call `before_change` for a command that provisions all roles, but only for their logins.
+
+    It leaves edits of `[redis]` and `[sentinel]` pending, and lists the others.
+    """
+    environment = pending_edits.left_pending(environment)
+    run = ScriptRun(environment, plan.available_roles(environment), lambda _: None, log)
+    if keys := pending_edits.describe(before_change(run).environment, run.roles):
+        log(f"this also applies {keys} of the inventory")
+    return environment
 
 
 def uses_state(run: ScriptRun) -> bool:
@@ -50,38 +111,95 @@ def uses_state(run: ScriptRun) -> bool:
     return run.has_servers or bool(environment.secrets.unsaved) or environment.tls.is_used
 
 
-def _check_request(
-    environment: Environment, roles: Sequence[Role], request: ProvisionRequest
-) -> None:
-    """Run the checks that need no server."""
-    for role in roles:
+def _check_inventory(run: ScriptRun) -> None:
+    config_check.require_complete_templates(run.environment.topology)
+    tls.require_support(run.environment)
+    identity.require_no_other_set(run.environment)
+
+
+def _check_running_nodes(run: ScriptRun) -> ScriptRun:
+    """Check the roles and the state folder, and return the run with what the nodes report."""
+    environment = run.environment
+    for role in run.roles:
         if role.optional and (reason := plan.role_obstacle(environment, role)):
             raise NotApplicable(reason)
-        if not request.is_check:
-            plan.confirm_impact(environment, role, request.confirm)
-    tls.require_support(environment)
+        if not run.is_check:
+            plan.confirm_impact(environment, role, run.request.confirm)
     machines.require_checked(environment)
     misplaced_data.require_state_disk(environment)
-    identity.require_no_other_set(environment)
     replacement.require_known_machines(environment, never_confirm)
-
-
-def _require_own(run: ScriptRun) -> None:
-    """Refuse servers that belong to another state folder, and a state folder that is outdated."""
-    if run.is_check:
+    # This run replaces expired certificates.
+    run = replace(run, environment=environment.with_handover_of_nodes().accepting_expired())
+    if uses_state(run):
         identity.require_own(run.environment)
-    else:
-        identity.join(run.environment)
+    return run
 
 
-def require_agreement(run: ScriptRun) -> None:
-    """Check that the run suits the other sets of the machines, and the other operators."""
+def _with_agreement(run: ScriptRun) -> ScriptRun:
+    """Check once that the run suits the other sets of the machines, and the other operators."""
+    if run.request.is_agreed:
+        return run
     if run.is_check:  # other runs have checked it with their lock
         neighbours.require_own_name(run.environment)
     neighbours.require_room(run.environment)
     only_logs = run.is_check or run.request.is_planned  # a reviewer has approved the saved plan
     confirm = _log_and_agree(run.log) if only_logs else run.request.confirm
     team.require_agreement(run.environment, run.log, confirm)
+    return replace(run, request=replace(run.request, is_agreed=True))
+
+
+def _check_change_of_nodes(run: ScriptRun, previous: PreviousSet | None) -> ScriptRun:
+    if not run.request.only_required:
+        _require_sources(run.environment)
+        _confirm_impact(run, previous)
+    if not previous:
+        return run
+    return replace(run, request=replace(run.request, keys_fit=_check_previous(run, previous)))
+
+
+def _require_sources(environment: Environment) -> None:
+    """Check what roles need on this machine, before any node is created."""
+    for role in roles.registry():
+        if require_sources := hooks.REQUIRE_SOURCES.of(role):
+            require_sources(environment)
+
+
+def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
+    """Confirm up front how later steps will affect users, as far as the running nodes show."""
+    environment, request = run.environment, run.request
+    running = environment.provider.running()
+    for role in plan.optional_roles(environment):
+        is_running = all(node.name in running for node in environment.nodes_with(role.name))
+        try:
+            if is_running and not plan.role_obstacle(environment, role):
+                plan.confirm_impact(environment, role, request.confirm)
+        except ConfirmationNeeded:
+            raise
+        except RedisHaError:  # an optional role must not block the servers; its own run reports it
+            continue
+    if running and environment.next_tls is not environment.tls.phase:
+        current = previous or PreviousSet(environment, (), running)
+        tls.confirm_clients(current.environment, current.read_snapshot(), request.confirm_tls)
+
+
+def _check_cold_start(run: ScriptRun) -> None:
+    """Run now what provisioning would check only when the servers have stopped."""
+    snapshot = check_servers(run, None, changes_tls=True)
+    master = snapshot.master or run.environment.topology.first_master.name
+    files = for_each(run.nodes, lambda node: run.read_files(node, master))
+    certificates.check(run.environment)
+    for_each(run.nodes, partial(config_check.require_startable, run, with_tls=False))
+    # A node that has lost its files may also lack the certificate for a test.
+    installed = frozenset(name for name in files if any(file.is_managed for file in files[name]))
+    testable = replace(run, only_on=installed) if run.environment.tls.is_used else run
+    require_safe(testable, snapshot, _as_repaired(testable, snapshot, files), stops_all=True)
+
+
+def _as_repaired(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> LiveFiles:
+    """Return the files without the lines that provisioning will disable on stopped servers."""
+    request = ProvisionRequest(is_check=True)
+    trial = replace(run, on_step=lambda _: None, log=no_log, request=request)
+    return repair.disable_refused_lines(trial, snapshot, files)
 
 
 def check_servers(run: ScriptRun, snapshot: Snapshot | None, *, changes_tls: bool) -> Snapshot:
@@ -116,7 +234,7 @@ def require_safe(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_
     live_settings.check_persistence(snapshot, files, stops_all=stops_all)
 
 
-def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
+def _check_previous(run: ScriptRun, current: PreviousSet) -> bool:
     """Test the new settings on the set's current nodes, before any of them is stopped.
 
     Returns:
@@ -131,7 +249,19 @@ def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
     if not (kept := _kept_nodes(environment, previous)):
         return False
     identity.require_own(previous.without(previous.nodes.keys() - kept))
-    snapshot = current.read_snapshot()
+    run, snapshot, files = on_previous_set(run, current)
+    stops_all = bool(run.request.data_from) and run.request.data_from != snapshot.master
+    require_safe(run, snapshot, _as_repaired(run, snapshot, files), stops_all=stops_all)
+    if not snapshot.master:
+        return False
+    capacity.require_room(run, snapshot, files)
+    return True
+
+
+def on_previous_set(run: ScriptRun, current: PreviousSet) -> tuple[ScriptRun, Snapshot, LiveFiles]:
+    """Return a run for the nodes that stay, their state, and their files with the new settings."""
+    environment, previous = run.environment, current.environment.accepting_expired()
+    kept, snapshot = _kept_nodes(environment, previous), current.read_snapshot()
     new, old = environment.topology, previous.topology
     wanted = previous.with_tables(new.redis, new.sentinel)
     # The files get the new port and master name, but the servers still use the old ones.
@@ -144,19 +274,7 @@ def check_previous(run: ScriptRun, current: PreviousSet) -> bool:
     files = for_each(nodes, lambda node: replace(run, environment=wanted).read_files(node, master))
     # Skip leaving nodes, which may be broken, and uninstalled ones, which cannot test a file.
     installed = frozenset(name for name in kept if any(file.is_managed for file in files[name]))
-    run = replace(run, environment=reachable, only_on=installed)
-    trial = replace(
-        run, on_step=lambda _: None, log=no_log, request=ProvisionRequest(is_check=True)
-    )
-    stops_all = bool(run.request.data_from) and run.request.data_from != snapshot.master
-    require_safe(
-        run, snapshot, repair.disable_refused_lines(trial, snapshot, files), stops_all=stops_all
-    )
-    if not snapshot.master:
-        return False
-    capacity.require_room(run, snapshot, files)
-    capacity.rewrite_files(run, snapshot, files)  # now, because a rename may stop the servers
-    return True
+    return replace(run, environment=reachable, only_on=installed), snapshot, files
 
 
 def _kept_nodes(environment: Environment, previous: Environment) -> set[str]:

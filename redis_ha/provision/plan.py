@@ -296,6 +296,11 @@ Confirm = Callable[[str], bool]
 """Asks for confirmation of a change that affects users."""
 
 
+def always_confirm(_: str) -> bool:
+    """Agree without asking."""
+    return True
+
+
 def never_confirm(impact: str) -> bool:
     """Refuse every change that needs a confirmation."""
     del impact

@@ -20,6 +20,9 @@ class ProvisionRequest:
         may_evict: apply a `maxmemory` that is below the memory in use.
         may_downgrade: change nodes that a newer release has provisioned.
         starts_only_redis: during a move, guards and Sentinels stay off, so no master is expected.
+        only_required: `up` skips the optional roles.
+        is_agreed: this command has already compared the inventory with the other sets and
+            operators, which its lock keeps out since.
         keys_fit: `up` has already checked that the keys fit the new settings, so stopped servers
             need not be started for that check.
         data_from: the node whose data to keep if the newest data cannot be determined.
@@ -34,6 +37,8 @@ class ProvisionRequest:
     may_evict: bool = False
     may_downgrade: bool = False
     starts_only_redis: bool = False
+    only_required: bool = False
+    is_agreed: bool = False
     keys_fit: bool = False
     data_from: str | None = None
     confirm: Confirm = never_confirm

@@ -1,7 +1,7 @@
 """Upgrade the packages of the Redis nodes, one node at a time, without losing a write."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from redis_ha.cluster.changing import gate, hung, restart
 from redis_ha.cluster.changing.gate import Stop
@@ -14,8 +14,9 @@ from redis_ha.nodes import Node, neighbours, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
+from redis_ha.provision import checks, config_check
 from redis_ha.provision import scripts as provision_scripts
-from redis_ha.provision.scripts import OnStep
+from redis_ha.provision.scripts import OnStep, ScriptRun
 from redis_ha.roles.adopted import Adopted
 
 SCRIPT = "provision/redis/upgrade.sh"
@@ -125,6 +126,10 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
         for server in hung.find(environment):
             log(f"warning: {server}")
         return
+    # An earlier upgrade may have left a broken program, which this one replaces.
+    intact = frozenset(name for name in todo if not todo[name].restarts)
+    servers = replace(ScriptRun.for_servers(environment, on_step, log), only_on=intact)
+    environment = checks.before_change(servers, checks.Scope.RESTART).environment
     nodes = [environment.nodes[name] for name in todo]
     restart.restart_hung(environment, environment.server_nodes, log)
     snapshot = query.read_snapshot(environment)
@@ -134,7 +139,9 @@ def run(environment: Environment, todo: Todo, on_step: OnStep, log: Log) -> None
 
     def upgrade(node: Node) -> None:
         with node.journaled("upgrade", ""), uploaded(node, SCRIPT) as script:
-            provision_scripts.run_script(node, script, _processes(node), on_step)
+            provision_scripts.run_script(node, script, ("packages", *_processes(node)), on_step)
+            config_check.require_startable(servers, node)  # the new version may refuse a directive
+            provision_scripts.run_script(node, script, ("restart", *_processes(node)), on_step)
 
     def repair(stop: Stop, _: str | None) -> None:
         broken.remove(stop.node)

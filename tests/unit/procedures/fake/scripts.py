@@ -97,7 +97,9 @@ def stop(machine, call):
 def upgrade(machine, call):
     if call.is_check:
         return ["package redis-server 1 2"] if machine.has_update else []
-    machine.record("upgrade")
+    if call.verb == "packages":
+        machine.record("upgrade")
+        return ()
     for process in call.processes:
         machine.require_gate(process)
         machine.stop(process)
