@@ -205,7 +205,8 @@ def cut_off(settings: Settings) -> int:
     remaining, separated = len(settings.sentinels) - settings.needed, 0
     for count in sorted(settings.sentinels_of.get(redis.node, 0) for redis in settings.redis):
         remaining -= count
-        separated += remaining >= 0
+        if remaining >= 0:
+            separated += 1
     return min(separated, len(settings.redis) - 1)
 
 

@@ -139,7 +139,7 @@ def wait_for_nodes(environment: Environment) -> dict[str, Info]:
 
 
 def hold(environment: Environment, node: Node) -> None:
-    """Give a node the settings with which it starts. A link that is up continues."""
+    """Block new syncs, as after a start. An established link stays up."""
     _configure(environment, node, {**_own_login(environment, node), "masteruser": BLOCKED_USER})
 
 

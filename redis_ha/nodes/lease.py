@@ -86,7 +86,7 @@ class Lease:
     @property
     def was_lost(self) -> bool:
         """Return True if the command has had the lock, but not all the time."""
-        return self._turns > self.is_valid
+        return self._turns > 1 or (self._turns == 1 and not self.is_valid)
 
     def require(self) -> None:
         """Take the lock, unless this command still has it.

@@ -58,7 +58,8 @@ def install(
         number = 0
         for stage in stages:
             lines = [*stage.lines(in_place=in_place)]
-            number += bool(lines)
+            if lines:
+                number += 1
             for line in lines:
                 run.log(f"{number}. {line}")
             run.configure(stage)

@@ -147,8 +147,13 @@ def _differs(name: str, server: RedisState, master: RedisState) -> bool:
     return first != second
 
 
+def _may_be_secret(name: str) -> bool:
+    """Judge a setting by its name. `notify-keyspace-events` only happens to contain `key`."""
+    return bool(config_file.SECRET.search(name)) and name != "notify-keyspace-events"
+
+
 def _values(name: str, servers: Iterable[RedisState]) -> str:
-    if config_file.SECRET.search(name) and (name,) != config_file.LETTERS:
+    if _may_be_secret(name):
         return f"differs between {', '.join(server.name for server in servers)}"
     return ", ".join(f"{server.name} {server.settings[name] or '(empty)'}" for server in servers)
 

@@ -106,7 +106,9 @@ def suspended() -> AbstractContextManager[None]:
 
 def silence_of(name: str, node: Node, port: int) -> Silence | None:
     """Return the record for a server; None unless the command is patient."""
-    if not any([*_blocks.values()][-1:]):
+    blocks = [*_blocks.values()]
+    is_innermost_patient = blocks[-1] if blocks else False
+    if not is_innermost_patient:
         return None
     return _silences.setdefault((node.address, port), Silence(name, node, port))
 

@@ -277,7 +277,9 @@ def _write(
     leaving: Sequence[Node] = (),
 ) -> None:
     """Write the files that differ, on the nodes that responded and on the required ones."""
-    number = old.number + (new != old or not old.number)
+    number = old.number
+    if new != old or not old.number:
+        number += 1
     texts = render(environment.topology.name, replace(new, number=number))
 
     def write(node: Node) -> None:

@@ -27,7 +27,7 @@ def assumed(fake, *, is_on):
 
 
 @pytest.mark.parametrize("has_it", [False, True])
-def test_nodes_keep_what_they_have_whatever_the_folder_has_applied(fake, has_it):
+def test_handover_setting_of_the_nodes_overrides_the_state_folder(fake, has_it):
     if has_it:
         fake.machine("redis1").files[guard.CONFIG] += b"handover yes\n"
     records.finish(assumed(fake, is_on=not has_it))

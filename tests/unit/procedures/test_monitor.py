@@ -86,7 +86,7 @@ def test_check_warns_while_a_failover_works_and_is_critical_without(fake):
     assert str(check(fake)).startswith("REDIS-HA CRITICAL - a failover would not work: ")
 
 
-def test_text_of_a_check_is_one_line_and_begins_no_figures():
+def test_nagios_output_escapes_pipes_and_newlines():
     text = str(Check(State.WARNING, "+config|rewrite\nnext", ("problems=1",)))
     assert (text.count("|"), text.count("\n")) == (1, 0)
 
