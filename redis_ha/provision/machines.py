@@ -21,6 +21,7 @@ from redis_ha.guard import history
 from redis_ha.nodes import Node, identity, neighbours, read_from_all, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, PROJECT
+from redis_ha.proc import LATE
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import buffers, other_instances, plan, stored_data
 from redis_ha.provision.access import firewall
@@ -135,6 +136,8 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
                 "--ports", ports, "--units", units, *_check_flags(environment, node)
             ).stdout
     except CommandFailed as error:
+        if error.status == LATE:  # its last line would not say what has timed out
+            return error
         return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
     except Unwritable as error:  # drop its advice: `up` gives one for all machines
         return CheckFailed(error.diagnosis.problem, node=node.name)
