@@ -101,7 +101,7 @@ def _of_other_tables(environment: Environment, roles: Sequence[Role]) -> Iterato
 
 def _installed_values(topology: Inventory, configs: Configs) -> dict[str, str]:
     """Return each key that differs from a server's file, with the value in that file."""
-    planned, values = files.planned_texts(topology), {}
+    planned, values = files.planned_texts(topology), dict[str, str]()
     for node, texts in configs.items():
         for process, text in texts.items():
             table = redis.NAME if process == redis.NAME else sentinel.NAME

@@ -1,6 +1,6 @@
 """Query the servers and nodes of a set, and combine all findings into a verdict."""
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
@@ -40,6 +40,15 @@ from redis_ha.verdict.model import Verdict
 from redis_ha.wait import now_s, pause_until
 
 PARALLEL_CHECKS = 10
+NODE_CHECKS: tuple[Callable[[Environment], Iterable[Diagnosis]], ...] = (
+    processes.diagnose_files,
+    changes.diagnose_leftovers,
+    stray_files.diagnose,
+    units.diagnose,
+    shared_machines.diagnose,
+    programs.diagnose,
+)
+"""The checks that need commands on the nodes, and no reply of a server."""
 
 
 def read_verdict(environment: Environment, snapshot: Snapshot | None = None) -> Verdict:
@@ -161,12 +170,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
     with ThreadPoolExecutor(PARALLEL_CHECKS) as pool:
         releases = pool.submit(release.read_others, environment.redis_nodes)
         replaced = pool.submit(guards.read_replaced, environment)
-        files = pool.submit(processes.diagnose_files, environment)
-        checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
-        checks.append(pool.submit(stray_files.diagnose, environment))
-        checks.append(pool.submit(units.diagnose, environment))
-        checks.append(pool.submit(shared_machines.diagnose, environment))
-        checks.append(pool.submit(programs.diagnose, environment))
+        checks = [pool.submit(check, environment) for check in NODE_CHECKS]
         rejections = pool.submit(firewall.diagnose, environment)
         disks = pool.submit(data_disks.diagnose, environment)
         recorded = pool.submit(applied.read, environment)
@@ -180,27 +184,26 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
             checks.append(pool.submit(rights.diagnose, environment, snapshot))
             drift = runtime_drift.read_drift(environment, snapshot)
         found = judge_guarded(environment, guarded, {setting.name for setting in drift})
-        # If servers are known to have stopped, that explains why none answers.
-        if found.connectivity_problem and not found.connectivity_problem.node and stops.result():
-            found = replace(found, findings=health.diagnose(snapshot), connectivity_problem=None)
-        # A node's records have the file names, and show an acknowledgement at once. If they cannot
-        # be listed, its guard's alarm stays.
-        listed = {(Kind.REPLACED_DATA, data.node) for data in replaced.result()}
-        findings = [
-            *(finding for finding in found.findings if (finding.kind, finding.node) not in listed),
-            *processes.diagnose(states),
-            *rejections.result(),
-            *(_with_start_advice(stop) for stop in stops.result()),
-            *(data.alarm for data in replaced.result() if data.is_alarm),
-            *(finding for check in checks for finding in check.result()),
-            *changes.diagnose_drift(environment, snapshot, drift),
-            *changes.diagnose_rotation(environment),
-            *release.diagnose(others),
-        ]
-    findings = data_disks.in_place_of_symptoms(disks.result(), findings)
-    findings = _with_stopped_guards(findings, states)
-    found = replace(found, obstacles=[*found.obstacles, *rejections.result()])
-    found = replace(found, findings=findings, states=states, replaced=replaced.result())
+    # If servers are known to have stopped, that explains why none answers.
+    if found.connectivity_problem and not found.connectivity_problem.node and stops.result():
+        found = replace(found, findings=health.diagnose(snapshot), connectivity_problem=None)
+    findings = [
+        *_with_causes(found.findings, states, {data.node for data in replaced.result()}),
+        *rejections.result(),
+        *map(_with_start_advice, stops.result()),
+        *(data.alarm for data in replaced.result() if data.is_alarm),
+        *(finding for check in checks for finding in check.result()),
+        *changes.diagnose_drift(environment, snapshot, drift),
+        *changes.diagnose_rotation(environment),
+        *release.diagnose(others),
+    ]
+    found = replace(
+        found,
+        findings=data_disks.in_place_of_symptoms(disks.result(), findings),
+        obstacles=[*found.obstacles, *rejections.result()],
+        states=states,
+        replaced=replaced.result(),
+    )
     # The record of another release has that release's defaults.
     return found if others else applied.compare(environment, recorded.result(), found)
 
@@ -210,22 +213,27 @@ def _with_start_advice(stop: Diagnosis) -> Diagnosis:
     return replace(stop, fix=f"`{CMD} up` starts it again") if needs_advice else stop
 
 
-def _with_stopped_guards(
-    findings: Iterable[Diagnosis], states: Iterable[processes.ProcessState]
-) -> list[Diagnosis]:
-    """Report a stopped guard once, with the kind that `monitor` uses and the node's reason."""
-    findings = list(findings)
+def _with_causes(
+    findings: Sequence[Diagnosis],
+    states: Sequence[processes.ProcessState],
+    with_replaced_data: set[str],
+) -> Iterator[Diagnosis]:
+    """Yield the findings of servers and processes, without those that a node explains better."""
     unguarded = {finding.node for finding in findings if finding.kind == Kind.UNGUARDED}
-    stops = {
+    stopped_guards = {
         state.node: state.diagnosis
         for state in states
         if (state.role, state.state) == (GUARD, processes.STOPPED) and state.node in unguarded
     }
-    return [
-        replace(finding, kind=Kind.UNGUARDED) if finding in stops.values() else finding
-        for finding in findings
-        if not (finding.kind == Kind.UNGUARDED and finding.node in stops)
-    ]
+    explained_on = {
+        Kind.UNGUARDED: {*stopped_guards},
+        # A node's records have the file names, and show an acknowledgement at once.
+        Kind.REPLACED_DATA: with_replaced_data,
+    }
+    yield from (one for one in findings if one.node not in explained_on.get(one.kind, ()))
+    for finding in processes.diagnose(states):
+        is_guard = finding in stopped_guards.values()  # it keeps the kind that `monitor` uses
+        yield replace(finding, kind=Kind.UNGUARDED) if is_guard else finding
 
 
 def _read_processes(
