@@ -3,10 +3,13 @@
 `up` and `provision` apply them. Other commands leave them pending, or list them first.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from operator import attrgetter
 from typing import Any
+
+from pydantic import ValidationError
 
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.config_file import MONITOR, SettingDiff
@@ -51,10 +54,7 @@ def left_pending(environment: Environment) -> Environment:
         )
     applied = records.read(environment).applied.restored(topology)
     for key, text in installed.items():
-        for value in _former_values(topology, applied, key, text):
-            if key not in _installed_values(reverted := _with_value(topology, key, value), configs):
-                topology = reverted
-                break
+        topology = _reverted(topology, key, _former_values(topology, applied, key, text), configs)
     return environment.with_tables(topology.redis, topology.sentinel)
 
 
@@ -160,6 +160,16 @@ def _former_values(
         yield None
     elif installed.isdecimal():
         yield int(installed) if isinstance(wanted, int) else installed
+
+
+def _reverted(topology: Inventory, key: str, values: Iterable[Any], configs: Configs) -> Inventory:
+    """Return the inventory with the first value that all files have; unchanged if there is none."""
+    for value in values:
+        with suppress(ValidationError):  # a server accepts more values than the inventory
+            reverted = _with_value(topology, key, value)
+            if key not in _installed_values(reverted, configs):
+                return reverted
+    return topology
 
 
 def _value(topology: Inventory, key: str) -> Any:

@@ -57,6 +57,17 @@ restarted() {
 	[ "${lines[-1]}" = 'restart sentinel' ]
 }
 
+@test "packages restarts nothing, and restart installs nothing" {
+	debian_machine
+	date -d '1 hour ago' >"$running/redis-sentinel.service"
+	upgrade packages
+	[ "$output" = $':: packages changed\n:: vendor ok' ]
+	[ -z "$(restarted)" ]
+	upgrade restart
+	[ "$output" = $':: redis ok\n:: sentinel changed' ]
+	[ "$(restarted)" = redis-sentinel.service ]
+}
+
 @test "a held package with a newer version is listed, and keeps back the others" {
 	debian_machine
 	echo 'hold installed 1.0' >"$installed/redis-server"

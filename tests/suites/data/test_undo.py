@@ -13,6 +13,8 @@ import redis
 
 from redis_ha.backup import history
 from redis_ha.backup.merge.protocol import encode
+from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.guard.mark import READ, Mark
 from redis_ha.nodes.environment import opened
@@ -52,6 +54,47 @@ def test_without_brings_back_the_keys_from_before_and_after_a_flush(tmp_path: Pa
         early = nodes.inv("restore", "--until", "2 days ago", "--yes")
         assert early.status == 2
         assert "the history reaches from" in early.err
+
+
+PENDING_EDITS = """
+[redis]
+databases = 32
+
+[redis.directives]
+tcp-keepalve = "60"
+"""
+
+
+@pytest.mark.parametrize(
+    "stopped",
+    [pytest.param((), marks=pytest.mark.night), ("redis3",)],
+    ids=["healthy", "a replica down"],
+)
+def test_undo_and_restore_leave_edits_pending(tmp_path: Path, stopped: tuple[str, ...]) -> None:
+    with with_history(tmp_path) as nodes:
+        environment, path = nodes.environment, nodes.environment.topology.path
+        wait_for_history(environment)
+        with master(environment) as client:
+            client.mset(OLD)
+            wait_until(lambda: client.wait(2, 500) == 2, what="both replicas", timeout_s=60)
+            backup = nodes.run("backup", "--to", str(tmp_path), "--json").record["path"]
+            client.flushdb()
+            flushed_ms = time.time() * 1000
+            wait_until(lambda: mark_of(client).time_ms > flushed_ms, what="a mark", timeout_s=60)
+        (flush,) = nodes.run("history", "--json").record["deletions"]
+        for name in stopped:
+            environment.node(name).units.kill("redis")
+        path.write_text(path.read_text() + PENDING_EDITS)
+
+        assert "revert `redis.directives.tcp-keepalve`" in nodes.inv("up").err
+        for form in (("--without", flush["id"]), (backup,)):
+            nodes.run("restore", *form, "--yes")
+            node = environment.node(str(query.read_snapshot(environment).master))
+            with redis_client(environment, node, database=DATABASE) as client:
+                assert {*OLD} <= {*client.keys()}
+                assert client.config_get("databases") == {"databases": "16"}
+                client.flushdb()
+        assert nodes.status()["healthy"]
 
 
 @pytest.mark.week

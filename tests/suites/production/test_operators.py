@@ -148,9 +148,9 @@ def test_second_set_is_refused_and_opens_no_port(site):
 
 
 def test_refused_change_of_ports_leaves_the_old_ones_closed(site):
-    more = "[redis]\nport = 6380\ndirectives = { maxclient = 1 }"
+    more = "[redis]\nport = 6380\ndirectives = { appendfilename = 'other.aof' }"
     result = site.inventory(more=more, port=26380)("provision")
-    assert "refuses its configuration" in result.error
+    assert "keep the old value" in result.error  # by then the firewall has changed
     assert not any(site.is_open(number, port) for number in (1, 2, 3) for port in (6379, 26379))
     site.up()
     assert "6380" not in site.run(1, "nft", "list", "ruleset").stdout

@@ -183,3 +183,16 @@ def test_restore_and_its_check_name_the_key_to_revert(fake, message, check):
     with pytest.raises(RedisHaError, match=message):
         table.restore(fake, check=check)
     assert fake.events == []
+
+
+def test_edit_stays_pending_where_provision_keeps_no_record(empty):
+    fake = sets.with_one_password(empty)
+    fake.change(replace(fake.topology.sentinel, down_after_ms=4000))
+    fake.run("restart")
+    assert pending_edits.of_servers(fake.environment) == ["sentinel.down_after_ms"]
+
+
+def test_setting_that_was_changed_on_the_servers_is_no_edit(fake):
+    damage(fake, NODES, "redis", lambda text: text.replace(b"databases 16", b"databases 20"))
+    assert pending_edits.of_servers(fake.environment) == ["redis.databases"]
+    assert pending_edits.left_pending(fake.environment).topology == fake.topology

@@ -33,6 +33,8 @@ pytestmark = pytest.mark.slow
 
 NETWORK = (ip_network("203.0.113.0/24"),)
 FIVE = (1, 2, 3, 4, 5)
+REFUSED_LATE = {"appendfilename": "other.aof"}
+"""Unlike an invalid directive, this one is refused only after the firewall has changed."""
 
 
 def running(fake):
@@ -47,10 +49,13 @@ def test_old_inventory_removes_no_server_without_a_confirmation(team, empty):
         r"redis5\n  \[redis\] `min_replicas_to_write` from 2 to 1\n"
         r"  \[sentinel\] `quorum` from 3 to 2$"
     )
-    for command in (ben.up, ben.provision, lambda: ben.run(rotation.rotate, "")):
+    for command in (ben.up, ben.provision):
         with pytest.raises(ConfirmationNeeded, match=impact):
             command()
         assert empty.events == []
+    with pytest.raises(ConfirmationNeeded, match=r"it removes redis4\n  it removes redis5$"):
+        ben.run(rotation.rotate, "")  # it would keep the settings
+    assert empty.events == []
     questions = []
     ben.up(confirm=lambda question: not questions.append(question))
     assert (len(questions), running(empty)) == (1, {1, 2, 3})
@@ -143,8 +148,8 @@ def test_refused_change_is_not_recorded(team, empty, command, keys):
 
 def test_only_the_firewall_of_a_refused_change_is_pending(team):
     anna, ben = team
-    with pytest.raises(RedisHaError, match="refuses its configuration"):
-        anna.edit(quorum=3, access={"allow_from": NETWORK}, directives={"maxclient": 1}).up()
+    with pytest.raises(RedisHaError, match="keep the old value"):
+        anna.edit(quorum=3, access={"allow_from": NETWORK}, directives=REFUSED_LATE).up()
     with pytest.raises(ConfirmationNeeded, match=r": `allow_from` loses 203.0.113.0/24; nothing"):
         ben.provision()
 
@@ -434,8 +439,8 @@ def test_new_node_admits_all_operators(team, empty):
 def test_old_port_stays_closed_until_its_server_has_left_it(team, empty):
     anna, _ = team
     anna.edit(access={"allow_from": NETWORK, "tls": True}).provision()
-    with pytest.raises(RedisHaError, match="refuses its configuration"):
-        anna.edit(port=6380, directives={"maxclient": 1}).provision()
+    with pytest.raises(RedisHaError, match="keep the old value"):
+        anna.edit(port=6380, directives=REFUSED_LATE).provision()
     assert closed_ports(empty) == {"6379, 6380, 26379 "}
     anna.edit(port=6379, directives={}).provision()
     assert closed_ports(empty) == {"6379, 26379 "}
