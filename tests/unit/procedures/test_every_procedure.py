@@ -195,7 +195,10 @@ STALLS = (("master", 1.5), ("slave", 8), ("master", 20), ("sentinel", 8))
 """The role of the servers that stall, and the seconds. The long stall causes a failover."""
 SAMPLE = 2
 """The number of stalls, and of failing commands, that a pull request tries for each procedure."""
-DESTRUCTIVE = re.compile(r"\w+ (remove .*|keep data|put data back|load \d+ keys)")
+DESTRUCTIVE = re.compile(r"\w+ (remove (?!\S+/restore$).*|keep data|put data back|load \d+ keys)")
+"""The folder `restore` has only the command's own upload."""
+ON_MASTER = re.compile(r"^\w+(?= load | remove \S+/unfinished-restore$)")
+"""After a failover, a restore takes these steps on the new master."""
 STOP = re.compile(r"\w+ stop (redis|sentinel)")
 
 
@@ -216,7 +219,8 @@ class Reference:
     def more(self, pattern):
         """Return the matching events that the undisturbed run does not have as often."""
         now, then = (
-            Counter(filter(pattern.fullmatch, one)) for one in (self.fake.events, self._events)
+            Counter(ON_MASTER.sub("master", event) for event in events if pattern.fullmatch(event))
+            for events in (self.fake.events, self._events)
         )
         return [*now - then]
 
