@@ -266,6 +266,15 @@ class Environment:
         """Return True if all nodes are running, except those that this command skips."""
         return self.provider.running() >= {*self.nodes} if self.dead else self.provider.is_up()
 
+    def require_logins(self) -> None:
+        """Check that existing machines accept the login, unless this command skips some.
+
+        Raises:
+            CheckFailed: some do not; the message has the reason for each.
+        """
+        if isinstance(self.provider, providers.ExistingMachines) and not self.dead:
+            self.provider.require_logins()
+
     def require_up(self, *names: str) -> None:
         """Check that the named nodes are running; by default all nodes.
 
@@ -273,6 +282,8 @@ class Environment:
             Unreachable: they do not run.
             RedisHaError: existing machines belong to another state folder; not with names.
         """
+        if not names:
+            self.require_logins()
         is_up = self.provider.running() >= set(names) if names else self.is_up()
         if not is_up:
             raise Unreachable(
@@ -308,7 +319,12 @@ class Environment:
 
     @contextmanager
     def changing(
-        self, *, only_here: bool = False, is_owner: bool = True, during_move: bool = False
+        self,
+        *,
+        only_here: bool = False,
+        is_owner: bool = True,
+        during_move: bool = False,
+        may_downgrade: bool = False,
     ) -> Iterator[None]:
         """Lock the environment for a command that changes it.
 
@@ -318,6 +334,7 @@ class Environment:
             only_here: the command changes nothing on the nodes.
             is_owner: refuse servers that belong to another state folder.
             during_move: the command may run while a move from another server is unfinished.
+            may_downgrade: accept nodes that a newer release has provisioned.
         """
         if not (only_here or during_move):
             unfinished_move.require_none(self.folder)
@@ -329,7 +346,7 @@ class Environment:
                 if is_owner:
                     identity.require_own(self)
                     neighbours.require_own_name(self)
-            if not only_here:
+            if not (only_here or may_downgrade):
                 self.require_not_newer()
             yield
 

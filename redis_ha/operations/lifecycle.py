@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import TypeVar
@@ -19,9 +19,9 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient, suspended
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
-from redis_ha.errors import CheckFailed, ConfirmationNeeded, Diagnosis, RedisHaError
+from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
 from redis_ha.monitor import credentials
-from redis_ha.nodes import identity, neighbours
+from redis_ha.nodes import audit, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import hosts_file
 from redis_ha.places import CMD
@@ -29,8 +29,8 @@ from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of, no_
 from redis_ha.provision import (
     application_servers,
     apply,
+    capacity,
     checks,
-    config_check,
     inventory_changes,
     machines,
     other_instances,
@@ -40,10 +40,9 @@ from redis_ha.provision import (
     rollout,
 )
 from redis_ha.provision import hooks as provision_hooks
-from redis_ha.provision.access import team, tls
+from redis_ha.provision.checks import Scope
 from redis_ha.provision.replacement import PreviousSet, Removal
-from redis_ha.provision.request import ProvisionRequest
-from redis_ha.provision.scripts import OnStep, ScriptRun, StepResult
+from redis_ha.provision.scripts import ScriptRun
 
 Display = AbstractContextManager[object]
 """Shows that work is in progress. It starts after the logins, which may ask for passwords."""
@@ -92,39 +91,19 @@ class UpResult:
             raise CheckFailed(f"{cause}: {problems[0]}", fix=fix)
 
 
-@dataclass
-class _Changes:
-    """What `up` has changed so far.
-
-    Args:
-        on_step: also receives each step.
-        updated: the nodes that a provisioning step has changed.
-        others: the changes that are not provisioning steps.
-    """
-
-    on_step: OnStep
-    updated: set[str] = field(default_factory=set)
-    others: list[str] = field(default_factory=list)
-
-    def add_step(self, step: StepResult) -> None:
-        if step.result == "changed":
-            self.updated.add(step.node)
-        self.on_step(step)
-
-    @contextmanager
-    def reported(self, environment: Environment) -> Iterator[None]:
-        """On an error, report what has changed in an existing set and what is still running."""
-        is_installed = bool(records.applied_here(environment))
-        try:
-            yield
-        except RedisHaError as error:
-            lines = [f"  {change}" for change in self.others]
-            if is_installed and self.updated:
-                lines.append(f"  updated {', '.join(sorted(self.updated))}")
-            if lines:
-                running = _still_running(environment)
-                error.details = [*error.details, "changed so far:", *lines, running]
-            raise
+@contextmanager
+def _reporting_changes(run: ScriptRun) -> Iterator[None]:
+    """On an error, report what has changed in an existing set and what is still running."""
+    is_installed = bool(records.applied_here(run.environment))
+    try:
+        yield
+    except RedisHaError as error:
+        lines = [f"  {change}" for change in run.changes.of_membership]
+        if is_installed and run.changes.nodes:
+            lines.append(f"  updated {', '.join(sorted({*run.changes.nodes}))}")
+        if lines:
+            error.details = [*error.details, audit.CHANGED, *lines, _still_running(run.environment)]
+        raise
 
 
 @dataclass(frozen=True)
@@ -160,13 +139,15 @@ def up(
     Raises:
         RedisHaError: the set is not up; `apply.provision` lists the reasons.
     """
-    environment, changes = run.environment, _Changes(run.on_step)
-    request = replace(run.request, confirm=cache(run.request.confirm))  # ask each question once
-    run = replace(run, on_step=changes.add_step, request=request)
-    _check_start(run, only_required=only_required)
+    environment = run.environment
+    confirm = cache(run.request.confirm)  # ask each question once
+    request = replace(run.request, confirm=confirm, only_required=only_required)
+    run = replace(run, request=request)
+    _log_in(run)
     opened = source.opened(*backup) if backup else nullcontext()
-    with opened as file, environment.changing(), display, changes.reported(environment):
-        nodes = _start_nodes(run, file, changes.others, only_required=only_required)
+    lock = environment.changing(may_downgrade=request.may_downgrade)
+    with opened as file, lock, display, _reporting_changes(run):
+        nodes = _start_nodes(run, file)
         snapshot = _provision_servers(nodes, file)
         remaining = [*map(str, size_warnings(environment.topology)), *nodes.removal.remaining]
         remaining += map(str, data_disks.diagnose(nodes.run.environment))
@@ -179,97 +160,49 @@ def up(
 
 def start_nodes(run: ScriptRun) -> ScriptRun:
     """Do what `up` does before provisioning; return the run for that. The caller holds the lock."""
-    _check_start(run, only_required=False)
-    return _start_nodes(run, None, [], only_required=False).run
+    _log_in(run)
+    return _start_nodes(run, None).run
 
 
-def _start_nodes(
-    run: ScriptRun, file: Source | None, changes: list[str], *, only_required: bool
-) -> _StartedNodes:
+def _start_nodes(run: ScriptRun, file: Source | None) -> _StartedNodes:
     """Run the checks, change the nodes, and revert the leftovers of killed commands."""
-    unusable = _check_machines(run, file)
+    if file:
+        new_set.begin(run.environment, file)
+    # Starting from a backup confirms that the old machines are gone.
+    unusable = _admit_machines(run, plan.always_confirm if file else run.request.confirm)
     usable = replace(run, environment=run.environment.without(unusable))
-    _check_inventory(usable, file)
+    if file:
+        new_set.require_new(usable.environment, file)
     with replacement.previous_set(usable.environment) as previous:
-        request = _check_running_set(usable, previous, only_required=only_required)
+        usable = checks.before_change(usable, Scope.NODES, previous)
         left_running = [*application_servers.left_running(usable.environment)] if previous else []
-        removal = _change_nodes(usable, previous, changes)
+        removal = _change_nodes(usable, previous)
         removal = replace(removal, remaining=[*removal.remaining, *left_running])
     with suspended():  # a leftover fault may be the reason for a silence
         is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
-    started = replace(run, environment=usable.environment.with_handover_of_nodes(), request=request)
+    started = replace(usable, environment=usable.environment.with_handover_of_nodes())
     return _StartedNodes(started, unusable, removal, is_undone)
 
 
-def _check_start(run: ScriptRun, *, only_required: bool) -> None:
+def _log_in(run: ScriptRun) -> None:
     """Ask for confirmation and log in, before taking the lock and showing progress."""
-    config_check.require_complete_templates(run.environment.topology)
     inventory_changes.confirm_new_environment(run.environment, run.request.confirm)
     run.environment.provider.log_in()
-    if not only_required:
-        _require_sources(run.environment)
 
 
-def _require_sources(environment: Environment) -> None:
-    """Check what roles need on this machine, before any node is created."""
-    for role in roles.registry():
-        if require_sources := provision_hooks.REQUIRE_SOURCES.of(role):
-            require_sources(environment)
+def _admit_machines(run: ScriptRun, confirm: plan.Confirm) -> dict[str, str]:
+    """Find out which machines `up` can use; return the problems of application servers, by name.
 
-
-def _check_machines(run: ScriptRun, file: Source | None) -> dict[str, str]:
-    """Check existing machines; return the problems of machines that run no server, by name."""
+    This is more than a check: it may forget lost machines, or install packages on usable ones.
+    """
     environment = run.environment
-    if file:
-        new_set.begin(environment, file)
-    # Starting from a backup confirms that the old machines are gone.
-    replacement.require_known_machines(environment, bool if file else run.request.confirm)
+    environment.provider.check()
+    replacement.require_known_machines(environment, confirm)
     if not isinstance(environment.provider, ExistingMachines):
         return {}
     neighbours.require_room(environment)
-    problems = _take_login_problems(environment)
-    return machines.check_machines(environment, problems, run.on_step, run.log)
-
-
-def _check_inventory(run: ScriptRun, file: Source | None) -> None:
-    """Refuse an inventory that cannot be applied, before any node is changed."""
-    environment = run.environment
-    application_servers.require_no_lockout(environment)
-    if file:
-        new_set.require_new(environment, file)
-    team.require_agreement(environment, run.log, run.request.confirm)
-    environment.provider.check()
-    tls.require_support(environment)
-    identity.require_no_other_set(environment)
-
-
-def _check_running_set(
-    run: ScriptRun, previous: PreviousSet | None, *, only_required: bool
-) -> ProvisionRequest:
-    """Run the checks that need the servers as they are now; return the request with the result."""
-    if not only_required:
-        _confirm_impact(run, previous)
-    if not previous:
-        return run.request
-    return replace(run.request, keys_fit=checks.check_previous(run, previous))
-
-
-def _confirm_impact(run: ScriptRun, previous: PreviousSet | None) -> None:
-    """Confirm up front how later steps will affect users, as far as the running nodes show."""
-    environment, request = run.environment, run.request
-    running = environment.provider.running()
-    for role in plan.optional_roles(environment):
-        is_running = all(node.name in running for node in environment.nodes_with(role.name))
-        try:
-            if is_running and not plan.role_obstacle(environment, role):
-                plan.confirm_impact(environment, role, request.confirm)
-        except ConfirmationNeeded:
-            raise
-        except RedisHaError:  # an optional role must not block the servers; its own run reports it
-            continue
-    if running and environment.next_tls is not environment.tls.phase:
-        current = previous or PreviousSet(environment, (), running)
-        tls.confirm_clients(current.environment, current.read_snapshot(), request.confirm_tls)
+    problems = environment.provider.take_problems()
+    return machines.check_machines(environment, problems, run.report, run.log)
 
 
 def _still_running(environment: Environment) -> str:
@@ -286,26 +219,30 @@ def _still_running(environment: Environment) -> str:
     return f"still running: {redis}, and {sentinels} of {len(snapshot.sentinels)} Sentinels"
 
 
-def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[str]) -> Removal:
+def _change_nodes(run: ScriptRun, previous: PreviousSet | None) -> Removal:
     """Stop the nodes that were removed from the inventory; rename and start the others."""
     environment, log = run.environment, run.log
     renamed = change_of(environment.provider).renamed
 
     def change() -> Removal:
         removal = replacement.begin(environment, previous, log) if previous else Removal()
-        changes.extend(removal.changes)
+        run.changes.of_membership.extend(removal.changes)
         environment.provider.up(log)
         return removal
 
+    if previous:
+        audit.extend_lock([node for node in previous.removed if node.name in previous.running])
+    if previous and run.request.keys_fit:  # now, because a rename may stop the servers
+        capacity.rewrite_files(*checks.on_previous_set(run, previous))
     if previous and environment.provider.pending_restarts().all_at_once:
-        removal = _stop_all(previous.environment, Intent.STOP_ALL, log, change)
+        removal = _stop_all(previous.environment, log, change)
     elif previous and previous.removed:
-        stopped = previous.environment.nodes.keys() - previous.running
-        removal = _stop_all(previous.environment.without(stopped), Intent.REMOVAL, log, change)
+        removal = _stop_removed(previous, log, change)
     else:
         removal = change()
-    changes += (f"renamed {old} to {new}" for old, new in renamed.items())
-    environment.require_not_newer()  # stopped machines could not be checked earlier
+    run.changes.of_membership.extend(f"renamed {old} to {new}" for old, new in renamed.items())
+    if not run.request.may_downgrade:
+        environment.require_not_newer()  # stopped machines could not be checked earlier
     state.remember(environment.topology.name, environment.choice.name)
     if previous and (names := environment.provider.pending_restarts().before):
         current = previous.environment.without([node.name for node in previous.removed])
@@ -313,8 +250,17 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None, changes: list[st
     return removal
 
 
-def _stop_all(environment: Environment, intent: Intent, log: Log, work: Callable[[], T]) -> T:
-    return gate.at_once(environment, intent, log, map(Stop, environment.server_nodes), work)
+def _stop_removed(previous: PreviousSet, log: Log, work: Callable[[], T]) -> T:
+    running = previous.environment.without(previous.environment.nodes.keys() - previous.running)
+    stops = [Stop(node) for node in running.server_nodes if node in previous.removed]
+    staying = [node for node in running.server_nodes if node not in previous.removed]
+    return gate.at_once(running, Intent.REMOVAL, log, stops, work, staying=staying)
+
+
+def _stop_all(environment: Environment, log: Log, work: Callable[[], T]) -> T:
+    return gate.at_once(
+        environment, Intent.STOP_ALL, log, map(Stop, environment.server_nodes), work
+    )
 
 
 def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
@@ -354,18 +300,10 @@ def _provision_services(
     new_set.finish(environment)
     snapshot = wait.wait_healthy(environment)  # the master may have changed in the meantime
     states = processes.follow_processes(environment, snapshot, missing)
-    _take_login_problems(environment)  # discard the duplicates from later logins
+    if isinstance(environment.provider, ExistingMachines):
+        environment.provider.take_problems()  # `up` reports them, so its task must not repeat them
     problems = [*processes.process_problems(states), *_fatal_reasons(environment, missing)]
     return UpResult(snapshot, missing, problems, unusable)
-
-
-def _take_login_problems(environment: Environment) -> dict[str, str]:
-    """Return and clear the login problems. `up` reports them, so its task must not repeat them."""
-    provider = environment.provider
-    if not isinstance(provider, ExistingMachines):
-        return {}
-    problems, provider.problems = provider.problems, {}
-    return problems
 
 
 def _fatal_reasons(environment: Environment, missing: Mapping[str, Diagnosis]) -> Iterator[str]:
@@ -414,7 +352,8 @@ def down(
             gate.at_once(environment, Intent.PURGE, log, (), stop)
             state.forget(environment.topology.name, environment.choice.name)
         else:
+            environment.require_logins()
             running = environment.nodes if environment.is_up() else environment.provider.running()
             stopped = environment.nodes.keys() - running
-            _stop_all(environment.without(stopped), Intent.STOP_ALL, log, stop)
+            _stop_all(environment.without(stopped), log, stop)
     application_servers.require_none_skipped(environment, roles.registry().values())

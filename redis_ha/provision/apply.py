@@ -22,7 +22,6 @@ from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
     application_servers,
     checks,
-    config_check,
     guard,
     holes,
     machines,
@@ -51,18 +50,22 @@ def apply_roles(
     """
     uses_state = checks.uses_state(run)  # before the passwords are saved
     is_complete = {*plan.available_roles(run.environment)} <= {*run.roles}
+    if uses_state and not run.is_check:
+        identity.join(run.environment)
     _warn_about_memory(run)
     has_old_ports = _apply_firewall(run)
     snapshot = checks.check_servers(run, snapshot, changes_tls=is_complete and changes_tls)
-    with max_lag.raised_last(run, snapshot, install_changed):
-        snapshot = _prepare(run, snapshot)
-        change = plan_change(run, snapshot)
-        _claim_nodes(run, uses_state=uses_state)
-        make_change(run, change)
+    earlier_changes, lag = run.changes.count, max_lag.PostponedRaise.of(run, snapshot)
+    run, snapshot = _prepare(lag.begin(run), snapshot)
+    change = plan_change(run, snapshot)
+    _claim_nodes(run, uses_state=uses_state)
+    run = make_change(run, change)
+    run = lag.finish(run, install_changed)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
-    _clean_up(run, has_old_ports=has_old_ports)
-    return None if run.has_changed else snapshot
+    has_changed = run.changes.count > earlier_changes
+    _clean_up(run, has_changed=has_changed, has_old_ports=has_old_ports)
+    return None if has_changed else snapshot
 
 
 def provision(
@@ -96,9 +99,7 @@ def provision(
         CheckFailed: the switchover failed; the master still has its old files.
         TimedOut: a node did not get back in sync after its change.
     """
-    config_check.require_complete_templates(environment.topology)
-    run = checks.start_run(ScriptRun(environment, roles, on_step, log, request))
-    checks.require_agreement(run)
+    run = checks.before_change(ScriptRun(environment, roles, on_step, log, request))
     rollout.announce_restarts(run)
     changes_servers = run.has_servers and not run.is_check
     with patient(is_on=changes_servers):
@@ -118,17 +119,16 @@ def provision_required(run: ScriptRun) -> Snapshot:
     """Provision the required roles, and return the state of the set once it is healthy.
 
     The Sentinels then forget unexpected servers that have stopped. Running ones are left alone.
-    The caller must first call `team.require_agreement` and `neighbours.require_room`, and record
-    the inventory afterwards.
+    The inventory stays recorded as pending, because the other roles and nodes may not have it.
 
     Raises:
         RedisHaError: a script failed, or a password was rejected.
         TimedOut: all servers are running, but the set is not healthy.
     """
     # A change of TLS needs the optional roles too, so `provision_optional` makes it.
-    snapshot = apply_roles(checks.start_run(run), changes_tls=False)
+    snapshot = apply_roles(checks.before_change(run), changes_tls=False)
     if restart.restart_overdue(run.environment, run.environment.server_nodes, run.log):
-        snapshot = apply_roles(checks.start_run(run), changes_tls=False)
+        snapshot = apply_roles(checks.before_change(run), changes_tls=False)
     snapshot = wait_healthy(run.environment, snapshot=snapshot)
     return restart.reset_sentinels(run.environment, snapshot, run.log)
 
@@ -145,7 +145,7 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
     tls.confirm_clients(environment, snapshot, run.request.confirm_tls)
     for role in plan.optional_roles(environment):
         try:
-            apply_roles(checks.start_run(replace(run, roles=[role])), snapshot)
+            apply_roles(checks.before_change(replace(run, roles=[role])), snapshot)
         except ConfirmationNeeded:
             raise
         except RedisHaError as error:
@@ -156,7 +156,8 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
             )
     available = plan.available_roles(environment)
     if not failures.keys() & {role.name for role in available}:
-        complete = replace(run, roles=available, request=DEFAULT_REQUEST)
+        request = ProvisionRequest(announce_gap=run.request.announce_gap)
+        complete = replace(run, roles=available, request=request)
         _finish_changes(complete)
         _record(complete)
     return failures
@@ -175,20 +176,20 @@ def _apply_firewall(run: ScriptRun) -> bool:
     """
     return firewall.concerns(run.roles, run.environment) and firewall.apply(
         run.environment,
-        run.on_step,
+        run.report,
         run.log,
         is_check=run.is_check,
         is_planned=run.request.is_planned,
     )
 
 
-def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
-    """Make the changes that later checks need, and return the new snapshot.
+def _prepare(run: ScriptRun, snapshot: Snapshot) -> tuple[ScriptRun, Snapshot]:
+    """Make the changes that later checks need; return the run and the snapshot for those.
 
     The server that tests a file needs its package and its certificates. The file also depends on
     the phases of users and TLS, so an interrupted change of TLS is finished here.
     """
-    environment = run.environment
+    environment, earlier_changes = run.environment, run.changes.count
     _save_passwords(run)
     run.prepare()
     versions = processes.installed_versions(environment, snapshot)
@@ -198,11 +199,15 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     stored_data.close_gaps(run, snapshot)
     moved.stop_servers(run, snapshot)
     # A failover may have started while packages were installed.
-    snapshot = wait.snapshot_after_failover(environment, None if run.has_changed else snapshot)
+    is_stale = run.changes.count > earlier_changes
+    snapshot = wait.snapshot_after_failover(environment, None if is_stale else snapshot)
+    tls.save_changed(run, snapshot)
+    snapshot = tls.start_servers(run, snapshot) or snapshot
+    run = tls.begin_stopped(run, snapshot)
     snapshot = _prepare_tls(run, snapshot)
     if run.has_servers:
-        users.begin_stopped(run, snapshot)
-    return snapshot
+        run = users.begin_stopped(run, snapshot)
+    return run, snapshot
 
 
 @skipped_in_check
@@ -216,15 +221,11 @@ def _prepare_tls(run: ScriptRun, snapshot: Snapshot) -> Snapshot:
     During such a change the Sentinels cannot reach each other, so later waits would time out.
     """
     environment = run.environment
-    tls.save_changed(run, snapshot)
-    snapshot = tls.start_servers(run, snapshot) or snapshot
-    tls.begin_stopped(run, snapshot)
     expiry.retire_expiring(run, snapshot)
     certificates.install(run)
     if run.is_check or not tls.is_interrupted(run, snapshot):
         return snapshot
     tls.change(replace(run, roles=plan.available_roles(environment)), install_changed)
-    run.has_changed = True
     return query.read_snapshot(environment)
 
 
@@ -248,9 +249,9 @@ def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
 
 
 @skipped_in_check
-def _clean_up(run: ScriptRun, *, has_old_ports: bool) -> None:
+def _clean_up(run: ScriptRun, *, has_changed: bool, has_old_ports: bool) -> None:
     """Restore what restarted Sentinels have lost, and drop old files and firewall rules."""
-    if run.expects_master and run.has_changed:
+    if run.expects_master and has_changed:
         for_each(run.environment.redis_nodes, guard.remove_old_files)
     if run.has_servers:
         periods.shorten(run.environment)

@@ -42,6 +42,7 @@ LONG = (
 )
 IMPATIENT = {
     "heal": "a silent server is what it repairs",
+    "switchover": "it leaves out a silent replica, and waits only for the servers that it needs",
     "adoption": "`adopt` only reads the servers",
 }
 WITH_CHECK = {name: procedure for name, procedure in PROCEDURES.items() if procedure.check}
@@ -61,7 +62,7 @@ def everything(fake):
     return (
         [machine.files | {NOTE: b""} for machine in world.machines.values()],
         servers,
-        files,
+        {path: content for path, content in files.items() if "lock" not in path.name},
         world.changes,
     )
 
@@ -81,6 +82,14 @@ def test_check_changes_nothing(empty, procedure):
         assert everything(empty) == before
 
 
+def test_check_of_new_nodes_changes_nothing(empty):
+    """Production servers have no such check: `up` has to examine them first."""
+    assert empty.environment.nodes
+    before = everything(empty)
+    empty.run("provision", check=True)
+    assert everything(empty) == before
+
+
 @pytest.mark.parametrize("name", PROCEDURES)
 def test_procedure_is_patient_from_its_first_connection(empty, name):
     procedure = PROCEDURES[name]
@@ -91,6 +100,31 @@ def test_procedure_is_patient_from_its_first_connection(empty, name):
     ):
         procedure.run(empty)
     assert bool(connect.call_args_list[0].kwargs.get("silence")) == (name not in IMPATIENT)
+
+
+@pytest.mark.parametrize("name", PROCEDURES)
+def test_procedure_changes_only_machines_that_it_has_locked(empty, name):
+    procedure = PROCEDURES[name]
+    empty.load(procedure.prepare(empty))
+    procedure.run(empty)
+    assert [event for event in empty.world.unlocked_events if not event.endswith(" SYNC")] == []
+    assert empty.world.locks == {}
+
+
+@pytest.mark.parametrize("name", ["restart", "removal"])
+def test_lock_of_another_command_stops_a_procedure(empty, name):
+    PROCEDURES[name].prepare(empty)
+    empty.world.locks["redis1"] = "ben runs `up`"
+    with pytest.raises(RedisHaError, match="is locked: ben runs `up`"):
+        PROCEDURES[name].run(empty)
+    assert (empty.events, [*empty.world.locks]) == ([], ["redis1"])
+
+
+def test_removal_opens_the_gate_only_for_the_removed_node(empty):
+    PROCEDURES["removal"].prepare(empty)
+    empty.after("redis1 stop redis", empty.machine("redis3").require_gate, "redis")
+    with pytest.raises(AssertionError, match="redis3: redis stops without the gate"):
+        PROCEDURES["removal"].run(empty)
 
 
 OF_THE_MOMENT = re.compile(
@@ -161,7 +195,10 @@ STALLS = (("master", 1.5), ("slave", 8), ("master", 20), ("sentinel", 8))
 """The role of the servers that stall, and the seconds. The long stall causes a failover."""
 SAMPLE = 2
 """The number of stalls, and of failing commands, that a pull request tries for each procedure."""
-DESTRUCTIVE = re.compile(r"\w+ (remove .*|keep data|put data back|load \d+ keys)")
+DESTRUCTIVE = re.compile(r"\w+ (remove (?!\S+/restore$).*|keep data|put data back|load \d+ keys)")
+"""The folder `restore` has only the command's own upload."""
+ON_MASTER = re.compile(r"^\w+(?= load | remove \S+/unfinished-restore$)")
+"""After a failover, a restore takes these steps on the new master."""
 STOP = re.compile(r"\w+ stop (redis|sentinel)")
 
 
@@ -182,7 +219,8 @@ class Reference:
     def more(self, pattern):
         """Return the matching events that the undisturbed run does not have as often."""
         now, then = (
-            Counter(filter(pattern.fullmatch, one)) for one in (self.fake.events, self._events)
+            Counter(ON_MASTER.sub("master", event) for event in events if pattern.fullmatch(event))
+            for events in (self.fake.events, self._events)
         )
         return [*now - then]
 

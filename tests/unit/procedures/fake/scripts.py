@@ -97,7 +97,9 @@ def stop(machine, call):
 def upgrade(machine, call):
     if call.is_check:
         return ["package redis-server 1 2"] if machine.has_update else []
-    machine.record("upgrade")
+    if call.verb == "packages":
+        machine.record("upgrade")
+        return ()
     for process in call.processes:
         machine.require_gate(process)
         machine.stop(process)
@@ -225,6 +227,7 @@ SCRIPTS = {
     "proxy/1-provision.sh": prepare_proxy,
     "redis/2-configure.sh": configure,
     "common/2-configure.sh": configure,
+    "common/kernel.sh": lambda *_: (),  # its kernels have the right settings
     "common/replaced.sh": lambda *_: (),  # nothing reads its copies
     "redis/try.sh": try_configs,
     "redis/stop.sh": stop,
