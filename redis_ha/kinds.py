@@ -113,6 +113,7 @@ class Kind(StrEnum):
     )
     PROCESS = "process", SERVICE, "such a service is running but does not work", SSH
     PROXY_FULL = "proxy_full", SERVICE, "a proxy has reached `proxy.max_connections`"
+    PROXY_DOWN = "proxy_down", SERVICE, "a proxy has lost contact with the master (only `monitor`)"
 
     UNGUARDED = "unguarded", FAILOVER, "a guard hangs, or is not connected to its Redis"
     CLOCK_SET_BACK = (

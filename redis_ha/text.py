@@ -160,7 +160,7 @@ def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:
     return (item for item in items if item["loc"] not in outer)
 
 
-SECRET_KEYS = {"notify"}
+SECRET_KEYS = {"notify", "heartbeat"}
 """An error does not quote the values of these keys."""
 
 

@@ -1,6 +1,6 @@
 # Alert rules for `redis-ha monitor`. With a scrape every 15 s an alert fires within 60 s.
 # For a set without an inventory, use --sentinels instead of --inventory in these commands.
-# `monitor.notify` takes the kinds and the delays from the shipped copy of this file.
+# `monitor.notify` takes the kinds, delays and severities from the shipped copy of this file.
 groups:
   - name: redis-ha
     interval: 5s
@@ -22,6 +22,24 @@ groups:
         annotations:
           summary: "{{ $labels.set }} takes no writes"
           description: There is no master, or it refuses writes. `redis-ha status --inventory {{ $labels.set }}` has the cause and the fix.
+
+      # `monitor.notify` reports this as RedisHaNoWrites.
+      - alert: RedisHaWritesFlapping # Prometheus only
+        expr: resets(redis_ha_accepts_writes[10m]) >= 3 and avg_over_time(redis_ha_accepts_writes[10m]) < 0.95
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }} rejects writes intermittently"
+          description: The master may be full at times, or keep losing its replicas. `redis-ha status --watch --inventory {{ $labels.set }}` shows the cause when it returns.
+
+      - alert: RedisHaProxyDown
+        expr: redis_ha_problem{kind="proxy_down"} unless on (instance, set) redis_ha:planned
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.set }}: the proxy on {{ $labels.node }} is down, frozen or cut off from the master"
+          description: Its applications cannot reach Redis. `redis-ha status --inventory {{ $labels.set }}` has the cause, and `redis-ha up --inventory {{ $labels.set }}` starts a stopped proxy.
 
       - alert: RedisHaNoFailover
         expr: redis_ha_failover_ready == 0 unless on (instance, set) redis_ha:planned
@@ -69,7 +87,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: database {{ $labels.db }} has lost more than half of its keys"
-          description: It was flushed, or many keys were deleted. `redis-ha history --inventory {{ $labels.set }}` lists that, and `redis-ha restore --inventory {{ $labels.set }}` brings them back.
+          description: It was flushed, or many keys were deleted. `redis-ha history --inventory {{ $labels.set }}` lists that, and `redis-ha restore --without ID --inventory {{ $labels.set }}` undoes it and keeps the later writes.
 
       - alert: RedisHaMonitorBlind
         expr: >-
@@ -85,7 +103,7 @@ groups:
           description: It does not run, cannot connect, or is refused. `redis-ha monitor --once{{ with $labels.set }} --inventory {{ . }}{{ end }}` says which.
 
       # The causes of RedisHaMonitorBlind, which is the critical alert for both.
-      - alert: RedisHaCannotConnect
+      - alert: RedisHaCannotConnect # Prometheus only
         expr: redis_ha_blind{kind="unreachable"}
         for: 30s
         labels:
@@ -94,7 +112,7 @@ groups:
           summary: "The monitor {{ $labels.instance }} cannot connect to {{ $labels.set }}"
           description: Its machine is not in `access.allow_from`, the network is cut, or all servers are off. `redis-ha status --inventory {{ $labels.set }}` also looks at the nodes.
 
-      - alert: RedisHaLoginRefused
+      - alert: RedisHaLoginRefused # Prometheus only
         expr: redis_ha_blind{kind=~"password|untrusted"}
         for: 30s
         labels:
@@ -122,7 +140,7 @@ groups:
 
       - alert: RedisHaProblem
         expr: >-
-          redis_ha_problem{kind!~"unguarded|replaced_data|older_data|damaged_files"}
+          redis_ha_problem{kind!~"unguarded|replaced_data|older_data|damaged_files|proxy_down"}
           unless on (instance, set) redis_ha:planned
         for: 30s
         labels:

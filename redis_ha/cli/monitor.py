@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import getpass
+import os
 import re
 import sys
 import time
@@ -31,7 +32,7 @@ from redis_ha.text import endpoint, shorten
 
 if TYPE_CHECKING:
     from redis_ha.monitor.exporter import Exporter
-    from redis_ha.monitor.source import Find
+    from redis_ha.monitor.source import Find, Source
     from redis_ha.nodes.environment import Environment
 
 LOOPBACK = "127.0.0.1:9379"
@@ -89,30 +90,35 @@ def serve(
             raise Exit(code=status)
         return
     address, port = _address(listen)
-    with _found(options, sources) as (name, find):
-        exporter = Exporter(name, find, note, counts_changes=not textfile)
+    with _found(options, sources) as source:
+        exporter = Exporter(
+            source.name, source.find, note, source.proxies, counts_changes=not textfile
+        )
         if textfile:
             _write_metrics(exporter, textfile)
         else:
             with suppress(KeyboardInterrupt), serving(exporter, address, port):
-                note(f"metrics of {name}: http://{endpoint(address, port)}/metrics")
-                _notify_forever(name, find, sources)
+                note(f"metrics of {source.name}: http://{endpoint(address, port)}/metrics")
+                _notify_forever(source, sources)
 
 
-def _notify_forever(name: str, find: Find, sources: Mapping[str, Any]) -> None:
+def _notify_forever(source: Source, sources: Mapping[str, Any]) -> None:
     """Send the notifications. Servers without an inventory have no command for them."""
     from redis_ha.monitor.notifier import Notifier, checking
     from redis_ha.monitor.outbox import Outbox
 
-    outbox = Outbox(name, note)
-    notifier = Notifier(find, outbox, suggestions.completed)
-    with (
-        suggestions.selecting({"--inventory": name} if sources["credentials"] else {}),
-        nullcontext() if sources["sentinels"] else checking(notifier),
-    ):
-        while True:  # a signal delivered to another thread would not end `pause()`
-            time.sleep(1)
-            outbox.send_due()
+    outbox = Outbox(source.name, note, source.store("outbox"))
+    notifier = Notifier(source.find, outbox, source.proxies, suggestions.completed)
+    try:
+        with (
+            suggestions.selecting({"--inventory": source.name} if sources["credentials"] else {}),
+            nullcontext() if sources["sentinels"] else checking(notifier),
+        ):
+            while True:  # a signal delivered to another thread would not end `pause()`
+                time.sleep(1)
+                outbox.send_due()
+    finally:
+        outbox.flush()
 
 
 def _write_metrics(exporter: Exporter, textfile: str) -> None:
@@ -129,8 +135,10 @@ def _check(options: EnvironmentOptions, sources: Mapping[str, Any], textfile: st
     from redis_ha.providers import no_log
 
     try:
-        with _found(options, sources) as (name, find):
-            exporter = Exporter(name, find, no_log, counts_changes=False)
+        with _found(options, sources) as source:
+            exporter = Exporter(
+                source.name, source.find, no_log, source.proxies, counts_changes=False
+            )
             if textfile:
                 _write_metrics(exporter, textfile)
             else:
@@ -146,11 +154,13 @@ def _check(options: EnvironmentOptions, sources: Mapping[str, Any], textfile: st
 
 
 @contextmanager
-def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[tuple[str, Find]]:
-    """Yield the name of the set, and the function that finds it for each reading."""
+def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[Source]:
+    """Yield the set that the options select."""
     from redis_ha.cli import existing
     from redis_ha.cluster.judging.existing import Endpoint
     from redis_ha.monitor import credentials, source
+    from redis_ha.monitor.services import service_home
+    from redis_ha.monitor.source import Source
     from redis_ha.roles.users import MONITOR
 
     servers = {name: sources.get(name, "") for name in SERVERS}
@@ -161,14 +171,17 @@ def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[
 
     if sources["credentials"]:
         path = Path(sources["credentials"]).expanduser()
-        yield credentials.read(path).name, adjusted(lambda: credentials.read(path).open(MONITOR))
+        name = credentials.read(path).name
+        folder = service_home(name) if os.access(service_home(name), os.R_OK) else path.parent
+        yield Source(name, adjusted(lambda: credentials.read(path).open(MONITOR)), folder)
     elif any(servers.values()):
         with existing.opened(servers) as first:
             given = [Endpoint.read(text) for text in servers["sentinels"].split(",")]
-            yield first.topology.name, adjusted(source.of_sentinels(first, given))
+            yield Source(first.topology.name, adjusted(source.of_sentinels(first, given)))
     else:
         with options.opened() as environment:
-            yield environment.topology.name, adjusted(source.of_inventory(environment))
+            find = adjusted(source.of_inventory(environment))
+            yield Source(environment.topology.name, find, environment.folder)
 
 
 def _databases(text: str) -> tuple[int, ...]:

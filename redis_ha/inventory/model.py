@@ -112,6 +112,9 @@ class Monitor:
     notify: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
     """A shell command that delivers the alerts of the running monitor. It gets the message as `$1`
     and on its standard input, and a subject as `$2`."""
+    heartbeat: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
+    """A shell command that runs every minute while the monitor can read the set and deliver its
+    messages. Let it call a service that alerts you when the calls stop."""
 
 
 Kind = TypeVar("Kind")

@@ -1,15 +1,22 @@
 """Decide when a symptom has lasted, when it is over, and when to repeat it."""
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 
 from redis_ha.errors import Diagnosis
+from redis_ha.monitor.message import INFO, format_line
 from redis_ha.monitor.symptoms import Symptom
 from redis_ha.wait import DAY_S, now_s
 
+INTERVAL_S = 5
+"""The time between two readings."""
 QUIET_S = (30, 30, 600, 3600)
 """How long a symptom must be gone until its alert ends. This grows each time that it returns within
 a day, so a flapping server keeps one alert open."""
+FLAP_WINDOW_S, FLAPS = 600, 3
+"""The durations of outages add up, once there are this many within the window."""
+FLAP_QUIET_S = FLAP_WINDOW_S // 2
+"""How long such a series must be gone until its alert ends."""
 
 
 @dataclass
@@ -21,6 +28,7 @@ class Alert:
         since_s: since when it has been present without an excuse; None if it is not.
         reported: what a message has said, until another one says that it is over.
         ends: how often it has been over.
+        outages: when each recent outage was last present, by its start.
     """
 
     seen_s: float = 0.0
@@ -28,6 +36,7 @@ class Alert:
     reported: Diagnosis | None = None
     reported_s: float = 0.0
     ends: int = 0
+    outages: dict[float, float] = field(default_factory=dict)
 
     def on_present(self, symptom: Symptom) -> Iterator[str]:
         self.seen_s = now_s()
@@ -36,13 +45,20 @@ class Alert:
             return
         if self.since_s is None:
             self.since_s = self.seen_s
+        if symptom.is_outage:
+            self._record_outage(self.since_s)
+        finding, delay_s = symptom.finding, symptom.rule.delay_s
         if self.reported:
             label, is_due = "REMINDER", self.seen_s - self.reported_s >= DAY_S
+        elif self._is_flapping():
+            total_s = sum(last_s - start_s + INTERVAL_S for start_s, last_s in self.outages.items())
+            label, is_due = "PROBLEM", total_s > delay_s
+            finding = replace(finding, problem=f"{finding.problem} (intermittently)")
         else:
-            label, is_due = "PROBLEM", self.seen_s - self.since_s >= symptom.rule.delay_s
+            label, is_due = "PROBLEM", self.seen_s - self.since_s >= delay_s
         if is_due:
-            self.reported, self.reported_s = symptom.finding, self.seen_s
-            yield f"{label}: {symptom.finding}"
+            self.reported, self.reported_s = finding, self.seen_s
+            yield format_line(symptom.rule.severity, label, finding)
 
     def on_absent(self, is_visible: Callable[[Diagnosis], bool]) -> Iterator[str]:
         self.since_s = None
@@ -50,9 +66,25 @@ class Alert:
             return
         if not is_visible(self.reported):
             self.seen_s = now_s()
-        elif now_s() - self.seen_s >= QUIET_S[min(self.ends, len(QUIET_S) - 1)]:
-            yield f"RESOLVED: {self.reported.statement}"
+        elif now_s() - self.seen_s >= self._quiet_s():
+            yield format_line(INFO, "RESOLVED", self.reported.statement)
             self.reported, self.ends = None, self.ends + 1
+            self.outages.clear()
+
+    def _record_outage(self, since_s: float) -> None:
+        self.outages = {
+            start_s: last_s
+            for start_s, last_s in self.outages.items()
+            if self.seen_s - last_s <= FLAP_WINDOW_S
+        }
+        self.outages[since_s] = self.seen_s
+
+    def _is_flapping(self) -> bool:
+        return len(self.outages) >= FLAPS
+
+    def _quiet_s(self) -> int:
+        quiet_s = QUIET_S[min(self.ends, len(QUIET_S) - 1)]
+        return max(quiet_s, FLAP_QUIET_S) if self._is_flapping() else quiet_s
 
 
 class Alerts:

@@ -33,7 +33,7 @@ class Check:
 
     @classmethod
     def of(cls, reading: Reading) -> Self:
-        """Return CRITICAL if writes or a failover would fail, WARNING for any other problem."""
+        """Return CRITICAL if writes, a proxy or a failover would fail, else WARNING or OK."""
         verdict, texts = reading.verdict, dict.fromkeys(map(str, reading.findings))
         disks = (f"'{node} free'={percent}%" for node, percent in reading.free_percent.items())
         figures = (f"problems={len(verdict.problems)}", *disks)
@@ -46,19 +46,19 @@ class Check:
             )
             return cls(State.CRITICAL, f"{headline}: {'; '.join(texts)}", figures)
         if texts:
-            return cls(State.WARNING, "; ".join(texts), figures)
+            return cls(_state_of(verdict.problems), "; ".join(texts), figures)
         return cls(State.OK, f"healthy: {verdict.failover_text}", figures)
 
     @classmethod
     def _planned(cls, reading: Reading, planned: list[Diagnosis], figures: tuple[str, ...]) -> Self:
-        """Return WARNING only for findings that stopping a node in maintenance does not explain."""
+        """Count only the findings that stopping a node in maintenance does not explain."""
         problems = (
             problem for problem in reading.verdict.problems if is_unplanned(problem, planned)
         )
         warnings = (warning for warning in reading.warnings if warning.kind != Kind.MAINTENANCE)
         others = [*problems, *warnings]
         text = "; ".join(map(str, [*others, *planned]))
-        return cls(State.WARNING if others else State.OK, text, figures)
+        return cls(_state_of(others) if others else State.OK, text, figures)
 
     @classmethod
     def failed(cls, error: RedisHaError) -> Self:
@@ -73,8 +73,13 @@ class Check:
         return f"REDIS-HA {self.state.name} - {text}{figures}"
 
 
+def _state_of(findings: list[Diagnosis]) -> State:
+    has_dead_proxy = any(finding.kind == Kind.PROXY_DOWN for finding in findings)
+    return State.CRITICAL if has_dead_proxy else State.WARNING
+
+
 def is_unplanned(problem: Diagnosis, planned: list[Diagnosis]) -> bool:
     """Return True if maintenance does not excuse a problem. Without a node, it covers the set."""
     may_stop = any(not warning.node or warning.node == problem.node for warning in planned)
     risks_data = problem.kind in (Kind.REPLACED_DATA, Kind.OLDER_DATA, Kind.DAMAGED_FILES)
-    return risks_data or (problem.kind == Kind.DOWN and not may_stop)
+    return risks_data or (problem.kind in (Kind.DOWN, Kind.PROXY_DOWN) and not may_stop)

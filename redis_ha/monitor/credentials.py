@@ -23,6 +23,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
 from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, HOSTS, Choice, Log
+from redis_ha.roles import PROXY
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
@@ -45,6 +46,7 @@ class Credentials:
     Args:
         addresses: the nodes' addresses, by name.
         logins: for Redis by user, and for `sentinel`. A server accepts one of each list.
+        proxies: the addresses of the nodes with a proxy, by name; None up to 0.10.0.
     """
 
     name: str
@@ -58,6 +60,7 @@ class Credentials:
     adopted: Adopted
     backup: Backup
     monitor: Monitor
+    proxies: dict[str, str] | None = None
 
     @classmethod
     def of(cls, environment: Environment, addresses: Mapping[str, str]) -> Self:
@@ -73,6 +76,7 @@ class Credentials:
             )
             for spec in topology.server_nodes
         )
+        proxy_nodes = environment.whole.topology.nodes_with(PROXY)
         return cls(
             topology.name,
             {**logins, SENTINEL: _logins(environment, SENTINEL, MONITOR)},
@@ -85,6 +89,7 @@ class Credentials:
             topology.table(Adopted),
             topology.table(Backup),
             topology.table(Monitor),
+            {spec.name: addresses.get(spec.name, "") for spec in proxy_nodes},
         )
 
     def write(self, path: Path) -> None:
@@ -92,9 +97,10 @@ class Credentials:
         state.write_private(path, self.as_json(indent=2) + "\n")
 
     def as_json(self, indent: int | None = None, **excluded: Any) -> str:
-        """Return the content. Without a `monitor.notify`, it is what earlier releases wrote."""
-        if not self.monitor.notify:
-            excluded["monitor"] = {"notify"}
+        """Return the content. It omits unset commands, which earlier releases do not know."""
+        excluded["monitor"] = {
+            key for key in ("notify", "heartbeat") if not getattr(self.monitor, key)
+        }
         return _FILE.dump_json(self, indent=indent, exclude=excluded).decode()
 
     def open(self, user: str) -> "WatchedSet":
@@ -189,11 +195,14 @@ def report_outdated(environment: Environment, log: Log) -> None:
 
 
 def _present_hashes(environment: Environment) -> set[str]:
-    """Return the hashes of the services' current passwords, and one of the rest of their file."""
+    """Return the hashes of the services' current passwords, and of the rest of their file."""
     present = of_nodes(environment)
     # State folders may assume other values for the hand-over.
-    rest = present.as_json(logins=True, sentinel={"handover"})
-    return {hashed(rest), *(hashed(first.password) for first, *_ in present.logins.values())}
+    rest = present.as_json(logins=True, proxies=True, sentinel={"handover"})
+    # With a hash of their own, the proxies do not outdate the files of earlier releases.
+    proxies = json.dumps(sorted(present.proxies or ()))
+    passwords = (first.password for first, *_ in present.logins.values())
+    return {*map(hashed, (rest, proxies, *passwords))}
 
 
 def _logins(environment: Environment, role: str, user: str) -> tuple[Account, ...]:

@@ -13,6 +13,7 @@ from redis_ha.concurrency import SingleFlight
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.monitor import metrics, reading
 from redis_ha.monitor.changes import MasterChanges
+from redis_ha.monitor.proxies import Proxies
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
 from redis_ha.text import endpoint, printable
@@ -34,9 +35,15 @@ class Exporter:
     """The source of the metrics that were collected last."""
 
     def __init__(
-        self, name: str, find: Callable[[], Environment], log: Log, *, counts_changes: bool = True
+        self,
+        name: str,
+        find: Callable[[], Environment],
+        log: Log,
+        proxies: Proxies | None = None,
+        *,
+        counts_changes: bool = True,
     ) -> None:
-        self._name, self._find, self._log = name, find, log
+        self._name, self._find, self._log, self._proxies = name, find, log, proxies
         self._changes = MasterChanges()
         self._counts = self._changes.counts if counts_changes else {}
         self._update = SingleFlight(self._refresh)
@@ -66,7 +73,7 @@ class Exporter:
 
     def _read(self) -> reading.Reading | RedisHaError:
         try:
-            now = reading.read(self._find())
+            now = reading.read(self._find(), self._proxies)
         except RedisHaError as error:
             self._report(error.diagnoses)
             return error

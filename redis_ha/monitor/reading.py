@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from redis_ha.backup import result
@@ -12,6 +12,8 @@ from redis_ha.cluster.judging.guards import utc
 from redis_ha.errors import Diagnosis, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.kinds import Kind
+from redis_ha.monitor.credentials import WatchedSet
+from redis_ha.monitor.proxies import Proxies
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, WORKSPACE
 from redis_ha.verdict.model import Verdict
@@ -22,6 +24,10 @@ BACKUP_GRACE_S = 3600
 NEW_LOGIN = (
     f"give the monitor the current password; `{CMD} monitor.services` writes it for services"
 )
+
+
+class AllSilent(Unreachable):
+    """Neither a Redis nor a Sentinel answers."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +75,7 @@ class Reading:
             yield Diagnosis(f"there has been no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
 
 
-def read(environment: Environment) -> Reading:
+def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
     """Query all servers, each with a timeout.
 
     Raises:
@@ -81,8 +87,17 @@ def read(environment: Environment) -> Reading:
     except RedisHaError as error:
         error.revise(partial(by_hand, fixes={"password": NEW_LOGIN}))
         raise
-    if verdict.connectivity_problem:
+    snapshot = verdict.snapshot
+    if problem := verdict.connectivity_problem:
+        has_sentinel = any(
+            sentinel.refusal or not sentinel.error for sentinel in snapshot.sentinels
+        )
+        if problem.kind == Kind.UNREACHABLE and not has_sentinel:
+            raise AllSilent(*verdict.findings)
         raise Unreachable(*verdict.findings)
+    if proxies and snapshot.master and isinstance(environment, WatchedSet):
+        missing = proxies.diagnose(environment, snapshot.master)
+        verdict = replace(verdict, findings=[*verdict.findings, *missing])
     topology = environment.topology
     backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))
     return Reading(verdict, topology.table(Monitor), backup)

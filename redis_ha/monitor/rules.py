@@ -21,6 +21,7 @@ class Rule:
     name: str
     expression: str
     delay_s: int
+    severity: str
 
     @property
     def spares_planned_work(self) -> bool:
@@ -40,7 +41,12 @@ def rules() -> Mapping[str, Rule]:
     """Return the shipped rules by name."""
     (group,) = yaml.safe_load(templates.read_source("monitor/alerts.yml"))["groups"]
     return {
-        entry["alert"]: Rule(entry["alert"], entry["expr"], _seconds(entry.get("for", "0s")))
+        entry["alert"]: Rule(
+            entry["alert"],
+            entry["expr"],
+            _seconds(entry.get("for", "0s")),
+            entry["labels"]["severity"],
+        )
         for entry in group["rules"]
         if "alert" in entry
     }

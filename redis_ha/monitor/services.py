@@ -3,7 +3,7 @@
 import re
 import shlex
 from dataclasses import dataclass, replace
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from redis_ha import secrets, state, templates
 from redis_ha.errors import NotApplicable, RedisHaError
@@ -49,6 +49,11 @@ class Machine:
             raise RedisHaError("--account: takes the name of a system user")
 
 
+def service_home(name: str) -> Path:
+    """Return the `StateDirectory` of a set's units."""
+    return Path("/var/lib", f"redis-ha-{name}")
+
+
 def write_services(
     environment: Environment, machine: Machine, folder: Path, log: Log = no_log
 ) -> list[str]:
@@ -61,7 +66,7 @@ def write_services(
     _require_final(environment)
     identity.require_own(environment)
     name = f"redis-ha-{environment.topology.name}"
-    home, installed = PurePosixPath("/var/lib", name), f"/etc/{name}.json"
+    home, installed = service_home(environment.topology.name), f"/etc/{name}.json"
     own = of_nodes(environment)
     hours = DAY_HOURS if own.monitor.backup_hours is None else own.monitor.backup_hours
     own = replace(

@@ -1,7 +1,8 @@
 """Look up a set before each reading, because its passwords and servers change over time."""
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 from redis_ha.cluster.judging import existing
@@ -9,10 +10,33 @@ from redis_ha.cluster.judging.existing import Endpoint, ExistingSet
 from redis_ha.errors import Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor.credentials import DAY_HOURS, Credentials, addresses_of
+from redis_ha.monitor.proxies import Proxies
+from redis_ha.monitor.store import Store
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.users import MONITOR
 
 Find = Callable[[], Environment]
+
+
+@dataclass(frozen=True)
+class Source:
+    """A set that the monitor watches.
+
+    Args:
+        find: returns the set for the next reading.
+        folder: for the monitor's own files. Servers without an inventory have none.
+    """
+
+    name: str
+    find: Find
+    folder: Path | None = None
+
+    def store(self, subject: str) -> Store:
+        return Store(self.folder / f"monitor-{self.name}.{subject}" if self.folder else None)
+
+    @cached_property
+    def proxies(self) -> Proxies:
+        return Proxies(self.store("proxies"))
 
 
 def of_inventory(environment: Environment) -> Find:

@@ -7,7 +7,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.kinds import Kind
 from redis_ha.monitor.check import is_unplanned
-from redis_ha.monitor.reading import Reading
+from redis_ha.monitor.reading import AllSilent, Reading
 from redis_ha.monitor.rules import Rule, rule_for, rules
 from redis_ha.places import CMD
 from redis_ha.verdict.model import Verdict
@@ -28,11 +28,17 @@ FIXES = {
 
 @dataclass(frozen=True)
 class Symptom:
-    """A state for which a rule fires. An excused one raises no alert, but also ends none."""
+    """A state for which a rule fires.
+
+    Args:
+        is_excused: it raises no alert, but also ends none.
+        is_outage: applications feel it, so it also counts if it comes and goes.
+    """
 
     rule: Rule
     finding: Diagnosis
     is_excused: bool = False
+    is_outage: bool = False
 
     @property
     def key(self) -> tuple[str, str]:
@@ -43,8 +49,10 @@ class Symptom:
 def of_error(error: RedisHaError) -> Symptom:
     """Return the symptom of a set that the monitor cannot read."""
     problem = f"the monitor cannot read the set: {error.diagnosis.statement}"
+    if isinstance(error, AllSilent):
+        problem = "no Redis or Sentinel answers"
     finding = Diagnosis(problem, fix=error.diagnosis.fix or SEE_STATUS)
-    return Symptom(rules()["RedisHaMonitorBlind"], finding)
+    return Symptom(rules()["RedisHaMonitorBlind"], finding, is_outage=True)
 
 
 def of_reading(reading: Reading) -> Iterator[Symptom]:
@@ -52,17 +60,22 @@ def of_reading(reading: Reading) -> Iterator[Symptom]:
     verdict = reading.verdict
     if not verdict.takes_writes:
         finding = Diagnosis("the set rejects writes", fix=SEE_STATUS)
-        yield Symptom(rules()["RedisHaNoWrites"], finding)
+        yield Symptom(rules()["RedisHaNoWrites"], finding, is_outage=True)
     for finding in (*verdict.problems, *reading.warnings):
         if rule := rule_for(finding.kind):
             is_excused = rule.spares_planned_work and _is_planned(finding, verdict)
-            yield Symptom(rule, _for_message(finding), is_excused)
+            yield Symptom(rule, _for_message(finding), is_excused, _is_outage(finding, verdict))
     if not verdict.is_ready:
         finding = Diagnosis(verdict.failover_line, fix=SEE_STATUS)
         is_by_design = any(warning.kind == Kind.LAYOUT for warning in verdict.warnings)
         # A problem has its own alert, and each message says whether a failover would work.
         is_excused = is_by_design or bool(verdict.problems) or _is_planned(finding, verdict)
         yield Symptom(rules()["RedisHaNoFailover"], finding, is_excused)
+
+
+def _is_outage(finding: Diagnosis, verdict: Verdict) -> bool:
+    refusals = [master.refusal for master in verdict.snapshot.masters]
+    return finding in refusals or finding.kind in (Kind.PROXY_DOWN, Kind.PROXY_FULL)
 
 
 def _for_message(finding: Diagnosis) -> Diagnosis:
@@ -77,7 +90,7 @@ def _is_planned(finding: Diagnosis, verdict: Verdict) -> bool:
     planned = [warning for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
     if planned and not is_unplanned(finding, planned):
         return True
-    return _is_rolling(finding, verdict.snapshot)
+    return finding.kind != Kind.PROXY_DOWN and _is_rolling(finding, verdict.snapshot)
 
 
 def _is_rolling(finding: Diagnosis, snapshot: Snapshot) -> bool:

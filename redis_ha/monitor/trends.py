@@ -52,10 +52,14 @@ class Trends:
         self._keys: dict[int, Window] = defaultdict(lambda: Window(KEY_WINDOW_S))
         self._flushes: dict[str, int] = {}
 
-    def observe(self, reading: Reading) -> list[Diagnosis]:
+    def observe(self, reading: Reading) -> list[Symptom]:
         """Take the next reading, and return the events since the previous one."""
         self._count_restarts(reading.verdict)
-        return [*self._failover(reading.verdict), *self._lost_keys(reading)]
+        events = {
+            "RedisHaFailover": self._failover(reading.verdict),
+            "RedisHaPreciousKeysLost": self._lost_keys(reading),
+        }
+        return [Symptom(rules()[name], event) for name in events for event in events[name]]
 
     def symptoms(self) -> Iterator[Symptom]:
         """Yield what keeps happening."""
@@ -98,7 +102,8 @@ class Trends:
                 del self._keys[number]
                 yield Diagnosis(
                     f"database {number} has lost {most - keys:,} of its {most:,} keys",
-                    fix=f"`{CMD} history` lists flushes, and `{CMD} restore` brings the keys back",
+                    fix=f"`{CMD} history` lists flushes, and `{CMD} restore --without ID` undoes "
+                    "one and keeps the later writes",
                 )
 
     def _has_flushed(self, nodes: tuple[RedisState, ...], master: str) -> bool:

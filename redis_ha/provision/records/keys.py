@@ -181,6 +181,7 @@ RULES: Mapping[str, Rule] = {
     "monitor.precious": SHOWN,
     "monitor.backup_hours": SHOWN,
     "monitor.notify": SECRET,
+    "monitor.heartbeat": SECRET,
     "docker.subnet": SHOWN,
     "docker.system": SHOWN,
     "hosts.user": PERSONAL,

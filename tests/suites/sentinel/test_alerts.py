@@ -61,6 +61,11 @@ CASES = {
     conditions.monitor_stopped: {"MonitorBlind"},
 }
 """The alerts of each condition, in the order of the tests."""
+SERIES = {
+    "WritesFlapping": ("redis_ha_accepts_writes", "1x35 0 1 0 1 1", "1x34 0 1 0 1 0 1"),
+    "ProxyDown": ('redis_ha_problem{kind="proxy_down"}', "_x39 1 1", "_x30 1x10"),
+}
+"""The alerts that promtool tests: a series, its values in planned work, and those in an outage."""
 AT_NIGHT = {
     "manifest_deleted",
     "many_clients",
@@ -122,17 +127,26 @@ def test_promtool_accepts_rules_and_metrics(watched, tmp_path):
     [("redis1", 3, 0), ("redis1", 4, 1), ("redis1:26379", 5, 0), ("redis1:26379", 8, 1)],
 )
 def test_sentinels_may_restart_for_two_renewals_and_a_restore(tmp_path, server, restarts, alerts):
+    series = f'redis_ha_uptime_seconds{{server="{server}"}}'
+    values = "900+15x3 " + "5+15x3 " * restarts + "65+15x9"
+    check_rule(tmp_path, "Restarting", {"series": series, "values": values}, restarts + 2, alerts)
+
+
+@pytest.mark.parametrize("name", SERIES)
+def test_rule_tells_an_outage_from_planned_work(tmp_path, name):
+    series, planned, outage = SERIES[name]
+    check_rule(tmp_path, name, {"series": series, "values": planned}, 10, alerts=0)
+    check_rule(tmp_path, name, {"series": series, "values": outage}, 10, alerts=1)
+
+
+def check_rule(tmp_path, name, samples, minute, alerts):
     (tmp_path / "rules.yml").write_text(read_source("monitor/alerts.yml"))
-    uptime = {
-        "series": f'redis_ha_uptime_seconds{{server="{server}"}}',
-        "values": "900+15x3 " + "5+15x3 " * restarts + "65+15x9",
-    }
     firing = {
-        "expr": 'count(ALERTS{alertname="RedisHaRestarting"}) or vector(0)',
-        "eval_time": f"{restarts + 2}m",
+        "expr": f'count(ALERTS{{alertname="RedisHa{name}",alertstate="firing"}}) or vector(0)',
+        "eval_time": f"{minute}m",
         "exp_samples": [{"labels": "{}", "value": alerts}],
     }
-    test = {"interval": "15s", "input_series": [uptime], "promql_expr_test": [firing]}
+    test = {"interval": "15s", "input_series": [samples], "promql_expr_test": [firing]}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [test]}))
     proc.run(prometheus.program("promtool"), "test", "rules", str(tmp_path / "test.yml"))
 
@@ -176,7 +190,7 @@ def test_single_check_and_text_file(watched, tmp_path):
 def test_every_alert_has_a_case():
     (group,) = yaml.safe_load(read_source("monitor/alerts.yml"))["groups"]
     names = {rule["alert"].removeprefix("RedisHa") for rule in group["rules"] if "alert" in rule}
-    assert names == set().union(*CASES.values())
+    assert names == set().union(SERIES, *CASES.values())
 
 
 def test_guards_report_the_disk(watched):

@@ -1,5 +1,8 @@
 """The timing of alerts, and their delivery by a real shell."""
 
+import email.policy
+import json
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -8,9 +11,10 @@ from redis_ha import wait
 from redis_ha.errors import Diagnosis
 from redis_ha.guard.view import MAINTENANCE_HOURS
 from redis_ha.kinds import Effect, Kind
-from redis_ha.monitor import outbox, symptoms, trends
+from redis_ha.monitor import alerts, outbox, symptoms, trends
 from redis_ha.monitor.alerts import Alerts
 from redis_ha.monitor.rules import rule_for
+from redis_ha.monitor.store import Store
 from redis_ha.templates import read_source
 
 DOWN = symptoms.Symptom(rule_for(Kind.DOWN), Diagnosis("is down", "redis3"))
@@ -33,6 +37,7 @@ def test_every_problem_has_a_rule_but_not_every_warning():
     "text",
     [
         f"redis_ha_uptime_seconds < {symptoms.STARTING_S} or",
+        f"writes[{alerts.FLAP_WINDOW_S // 60}m]) >= {alerts.FLAPS} and",
         f"offset {MAINTENANCE_HOURS}h",
         f"}}[{trends.RESTART_WINDOW_S // 60}m]) >= {trends.REDIS_RESTARTS}\n",
         f"seconds[{trends.RESTART_WINDOW_S // 60}m]) >= {trends.SENTINEL_RESTARTS}\n",
@@ -53,10 +58,26 @@ def test_limits_match_the_rules(text):
     ids=["for days", "flapping", "briefly"],
 )
 def test_lines_of_three_days(clock, is_down, labels):
-    alerts, lines = Alerts(), []
-    for clock.now_s in range(0, 3 * wait.DAY_S, 15):
-        lines += alerts.update([DOWN] * is_down(clock.now_s), bool)
-    assert [line.partition(":")[0] for line in lines] == labels.split()
+    assert labels_of(clock, DOWN, is_down, range(0, 3 * wait.DAY_S, 15)) == labels.split()
+
+
+def labels_of(clock, symptom, is_present, times_s):
+    history, lines = Alerts(), []
+    for clock.now_s in times_s:
+        lines += history.update([symptom] * is_present(clock.now_s), bool)
+    return [line.split()[1].rstrip(":") for line in lines]
+
+
+@pytest.mark.parametrize(
+    ("length_s", "period_s", "count"),
+    [(15, 20, 1), (5, 60, 1), (20, 240, 1), (5, 120, 0), (25, 400, 0)],
+)
+def test_frequent_short_outages_are_one_problem(clock, length_s, period_s, count):
+    def is_present(at_s):
+        return at_s < 3600 and at_s % period_s < length_s
+
+    labels = labels_of(clock, replace(DOWN, is_outage=True), is_present, range(0, 4000, 5))
+    assert labels == ["PROBLEM", "RESOLVED"] * count
 
 
 @pytest.fixture
@@ -64,11 +85,11 @@ def post(clock, tmp_path, monkeypatch):
     """Return a function that queues lines, lets time pass, and returns what was logged."""
     monkeypatch.chdir(tmp_path)
     log = []
-    box = outbox.Outbox("shop", log.append)
+    box = outbox.Outbox("shop", log.append, Store(tmp_path / "outbox"))
 
-    def post(command, *lines, after_s=outbox.GROUP_S):
+    def post(command, *lines, after_s=outbox.GROUP_S, heartbeat=None):
         log.clear()
-        box.command = command
+        box.command, box.heartbeat = command, heartbeat or box.heartbeat
         for line in lines:
             box.add(line)
         clock.now_s += after_s
@@ -110,3 +131,60 @@ def test_long_queue_is_sent_in_messages_that_a_chat_accepts(post):
 
 def test_long_line_keeps_its_fix(post):
     assert post("grep -q 'the fix'", f"{'problem ' * 200}; the fix").startswith("sent")
+
+
+def test_subject_is_that_of_the_worst_line(post):
+    assert post("true", "[info] a; ", "[warning] b; ").endswith("shop] [warning] b")
+    assert post("true", "[warning] b; ", "[critical] c; ").endswith("shop] [critical] c")
+
+
+def test_json_and_mail_carry_any_text(post, tmp_path):
+    text = 'Größe "…" \\ %s'
+    post('cat >text; printf %s "$NOTIFY_JSON" >json; printf %s "$NOTIFY_MAIL" >mail', f"{text}; x")
+    body, raw = (tmp_path / "text").read_text().strip(), (tmp_path / "mail").read_text("ascii")
+    mail = email.message_from_string(raw, policy=email.policy.strict)
+    assert json.loads((tmp_path / "json").read_text()).strip() == mail.get_content().strip() == body
+    assert mail["Subject"] == f"[redis-ha shop] {text}"
+    assert {"Date", "Message-ID", "MIME-Version"} <= set(mail)
+
+
+@pytest.mark.parametrize("receiver", ["true", "false"])
+def test_missing_program_in_a_pipe_is_named(post, receiver):
+    log = post(f"PATH=/none; jq -Rs '{{text: .}}' | {receiver}", "down")
+    assert "needs `jq`, which is not installed; trying again" in log
+
+
+@pytest.mark.parametrize("command", ["jq | false || true", "jq; true | true"])
+def test_missing_program_elsewhere_repeats_no_message(post, command):
+    assert post(f"PATH=/none; {command}", "down").startswith("sent")
+
+
+def test_unsent_lines_outlast_a_restart_and_are_sent_once(post, tmp_path):
+    post("true", "down", after_s=0)
+    for command in ("false", "cat >>sent", "cat >>sent"):
+        box = outbox.Outbox("shop", print, Store(tmp_path / "outbox"))
+        box.command = command
+        box.flush()
+    assert (tmp_path / "sent").read_text().count("down") == 1
+
+
+def test_lines_are_sent_although_they_cannot_be_stored(post, tmp_path):
+    (tmp_path / "outbox").mkdir()
+    assert post("true", "down").startswith("sent")
+
+
+def test_heartbeat_needs_a_minute_a_new_reading_and_delivered_messages(post, tmp_path):
+    def beats(*words, after_s=60, heartbeat="touch beat"):
+        (tmp_path / "beat").unlink(missing_ok=True)
+        post(*words, after_s=after_s, heartbeat=heartbeat)
+        return (tmp_path / "beat").exists()
+
+    assert [beats("", after_s=30) for _ in range(3)] == [True, False, True]
+    assert not beats("true", heartbeat=None)
+    assert not beats("false", "down")
+    assert beats("true")
+
+
+def test_failed_heartbeat_is_logged_without_its_words(post):
+    log = post("", heartbeat="echo TOKEN; exit 7")
+    assert ("heartbeat` ended with status 7" in log, "TOKEN" in log) == (True, False)

@@ -1,13 +1,21 @@
 """What the monitor sends about the fake set, and when."""
 
+import re
+
 import pytest
 
 from redis_ha.backup import result
 from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.kinds import Kind
 from redis_ha.monitor import credentials
 from redis_ha.monitor.notifier import INTERVAL_S, Notifier
+from redis_ha.monitor.proxies import Proxies
+from redis_ha.monitor.rules import rule_for, rules
+from redis_ha.monitor.store import Store
 from redis_ha.operations import maintenance
+from redis_ha.places import PROJECT
 from redis_ha.provision.records.keys import tables_of
+from redis_ha.templates import read_source
 from tests.unit.procedures.steps import finder, lose
 
 pytestmark = pytest.mark.usefixtures("addresses")
@@ -23,9 +31,11 @@ class Lines(list):
 @pytest.fixture
 def watch(fake):
     """Return a function that lets time pass, and returns the new lines without their fixes."""
-    fake.change(Monitor(notify="send TOKEN", precious=(5,)), Backup(folder="."))
+    fake.change(
+        Monitor(notify="send TOKEN", heartbeat="ping TOKEN", precious=(5,)), Backup(folder=".")
+    )
     lines = Lines()
-    notifier = Notifier(finder(fake), lines)
+    notifier = Notifier(finder(fake), lines, Proxies(Store()))
 
     def watch(seconds=INTERVAL_S):
         lines.clear()
@@ -34,21 +44,21 @@ def watch(fake):
             fake.sleep(INTERVAL_S)
         return [line.partition("; ")[0] for line in lines]
 
-    assert watch() == ["STARTED: the monitor is running"]
+    assert watch() == ["[info] STARTED: the monitor is running"]
     return watch
 
 
 def test_dead_node_has_one_line_when_it_has_lasted_and_one_at_its_end(fake, watch):
     fake.machine("redis3").stop("redis")
     assert watch(30) == []
-    assert watch(20) == ["PROBLEM: redis3 is down"]
+    assert watch(20) == ["[warning] PROBLEM: redis3 is down"]
     fake.machine("redis3").start("redis")
-    assert watch(60) == ["RESOLVED: redis3 is down"]
+    assert watch(60) == ["[info] RESOLVED: redis3 is down"]
 
 
 def test_failover_is_reported_at_once(fake, watch):
     lose(fake, "redis1")
-    assert watch(10) == ["EVENT: redis2 has replaced redis1 as master in a failover"]
+    assert watch(10) == ["[warning] EVENT: redis2 has replaced redis1 as master in a failover"]
 
 
 def test_maintenance_excuses_only_its_node(fake, watch):
@@ -57,7 +67,7 @@ def test_maintenance_excuses_only_its_node(fake, watch):
     assert watch(40) == []
     fake.machine("redis2").stop("sentinel")
     (line,) = watch(40)
-    assert line.startswith("PROBLEM: Sentinel redis2")
+    assert line.startswith("[warning] PROBLEM: Sentinel redis2")
 
 
 def test_restart_loop_does_not_pass_for_planned_work(fake, watch):
@@ -65,7 +75,7 @@ def test_restart_loop_does_not_pass_for_planned_work(fake, watch):
     for _ in range(12):
         fake.machine("redis3").restart("redis")
         lines += watch()
-    assert lines == ["PROBLEM: redis3 keeps restarting"]
+    assert lines == ["[warning] PROBLEM: redis3 keeps restarting"]
 
 
 @pytest.mark.parametrize(("uptime_s", "count"), [(100, 0), (1000, 1)])
@@ -77,11 +87,11 @@ def test_loading_is_planned_only_after_a_start(fake, watch, uptime_s, count):
 
 def test_blind_monitor_says_so_and_resolves_nothing(fake, watch):
     fake.machine("redis3").stop("guard")
-    assert watch(40) == ["PROBLEM: redis3: guard is not connected to its Redis"]
+    assert watch(40) == ["[warning] PROBLEM: redis3: guard is not connected to its Redis"]
     for server in fake.world.servers():
         server.set_user("monitor", ["off"])
     (line,) = watch(50)
-    assert line.startswith("PROBLEM: the monitor cannot read the set")
+    assert line.startswith("[critical] PROBLEM: the monitor cannot read the set")
 
 
 @pytest.mark.parametrize(("keys", "flushes", "count"), [(10, 1, 1), (10, 0, 0), (1000, 0, 1)])
@@ -90,7 +100,10 @@ def test_loss_of_precious_keys_is_reported_once(fake, watch, keys, flushes, coun
     fake.master.info = lambda: info() | {"db5": f"keys={keys},expires=0"}
     watch()
     fake.master.info = lambda: info() | {"cmdstat_flushdb": f"calls={flushes},usec=1"}
-    assert watch(10) == [f"EVENT: database 5 has lost {keys:,} of its {keys:,} keys"] * count
+    assert (
+        watch(10)
+        == [f"[critical] EVENT: database 5 has lost {keys:,} of its {keys:,} keys"] * count
+    )
 
 
 def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):
@@ -103,4 +116,28 @@ def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):
 
 
 def test_credentials_of_earlier_releases_stay_current(fake):
-    assert '"notify"' not in credentials.of_nodes(fake.environment).as_json()
+    assert not re.search('"notify"|"heartbeat"', credentials.of_nodes(fake.environment).as_json())
+
+
+def test_stopped_set_is_not_blamed_on_the_monitor(fake, watch):
+    for name in fake.environment.nodes:
+        lose(fake, name)
+    assert watch(40) == ["[critical] PROBLEM: no Redis or Sentinel answers"]
+
+
+def test_heartbeat_needs_a_readable_set_but_not_a_healthy_one(fake):
+    fake.change(Monitor(heartbeat="ping"))
+    notifier, commands = Notifier(finder(fake), outbox := Lines(), Proxies(Store())), []
+    for name in ("redis3", "redis2", "redis1"):
+        lose(fake, name)
+        notifier.check()
+        commands.append(outbox.heartbeat)
+    assert (commands, outbox) == (["ping", "ping", ""], [])
+
+
+def test_every_rule_reaches_notify_or_is_marked():
+    by_kind = {rule.name for rule in map(rule_for, Kind) if rule}
+    code = "".join(path.read_text() for path in PROJECT.glob("redis_ha/monitor/*.py"))
+    by_name = set(re.findall(r'"(RedisHa\w+)"', code))
+    marked = re.findall(r"alert: (\w+) # Prometheus only", read_source("monitor/alerts.yml"))
+    assert rules().keys() - by_kind - by_name == set(marked)

@@ -1,6 +1,6 @@
 """A webhook and a mail server with TLS on the loopback. Each appends its messages to a file."""
 
-import email
+import email.policy
 import json
 import ssl
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -26,8 +26,8 @@ class Mailbox:
     async def handle_DATA(self, _server, session, envelope):  # noqa: N802
         if not session.authenticated:
             return "530 Authentication required"
-        mail = email.message_from_bytes(envelope.content)
-        record("mail", f"{mail['Subject']}\n{mail.get_payload()}")
+        mail = email.message_from_bytes(envelope.content, policy=email.policy.strict)
+        record("mail", f"{mail['Subject']}\n{mail.get_content()}")
         return "250 OK"
 
 
