@@ -25,6 +25,7 @@ from redis_ha.concurrency import Once
 from redis_ha.errors import CommandFailed, RedisHaError, Unreachable, Unwritable
 from redis_ha.nodes import LOOPBACK, UPLOADS, Command, Node, NodeMarks, Units, echo, facts, lease
 from redis_ha.nodes.systemd import SUDO, SystemdUnits
+from redis_ha.places import PROJECT
 from redis_ha.proc import Input, OnLine, Result
 from redis_ha.providers import Host, Ssh, ssh_login
 from redis_ha.providers.routes import NO_FORWARDING
@@ -40,6 +41,7 @@ CHUNK = 1 << 20
 """Bytes per call of Paramiko, which copies the rest of its buffer after each packet."""
 TUNNEL_TIMEOUT_S = 60
 """A tunnel needs a login of its own, which takes more than 10 s on a busy emulated machine."""
+END_SCRIPT = PROJECT / "provision/hosts/terminate.sh"
 END_S = 5
 """The timeout of the command that terminates another one."""
 ANY_PORT = (0, 0)
@@ -332,7 +334,8 @@ class SshNode(Node):
 
     def _end(self, command_line: str, *, sudo: bool) -> None:
         """Send SIGTERM to a command of another thread, and to all processes that it has started."""
-        command = Command(("pkill", "--full", f"^{re.escape(command_line)}"), sudo, END_S)
+        script = END_SCRIPT.read_text(encoding="utf-8")
+        command = Command(("bash", "-c", script, END_SCRIPT.name, command_line), sudo, END_S)
         with suppress(RedisHaError), ExitStack() as cleanup:
             node = copy(self)
             if self._session.is_limited:  # that command may occupy the last channel
