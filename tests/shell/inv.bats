@@ -34,6 +34,12 @@ setup() {
 	[ ! -e "$checkout/.venv.lock" ]
 }
 
+@test "a slow installation shows its progress" {
+	PIP_S=3 run "$checkout/inv" status
+	[[ ${lines[2]} == "inv: 2/3 the libraries ."* ]]
+	[ "${lines[-1]}" = ran ]
+}
+
 @test "a path with characters that pip or supervisord cannot use is refused" {
 	for name in 'a"b' 'a$b' 'a`b' 'a ;b' 'a #b'; do
 		mv "$checkout" "$BATS_TEST_TMPDIR/$name"
@@ -50,8 +56,8 @@ setup() {
 	echo "ERROR: No matching distribution found for server==1" >"$checkout/pip"
 	run "$checkout/inv" status
 	[ "$status" -eq 0 ]
-	[[ ${lines[1]} == "inv: there is no packaged Redis or Valkey for this machine; "* ]]
-	[ "${lines[2]}" = ran ]
+	[[ ${lines[-2]} == "inv: there is no packaged Redis or Valkey for this machine; "* ]]
+	[ "${lines[-1]}" = ran ]
 	run "$checkout/inv" status
 	[ "$output" = ran ]
 }
