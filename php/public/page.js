@@ -26,7 +26,9 @@ let state = "";
 let shownChanges = "";
 
 async function request() {
-  const response = await fetch("state.php", { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
+  // fetch() refuses a URL with a login, which a relative one would inherit from the page.
+  const url = new URL("state.php", location.origin + location.pathname);
+  const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
   const body = await response.json().catch(() => null);
   if (body !== null) return { isGood: response.ok, ...body };
   const reason =

@@ -202,3 +202,9 @@ def test_page_without_settings_explains_the_problem(url: str) -> None:
         response = page.request.get(f"{url}state.php")
         assert response.status == 500
         assert set(response.json()) == {"reason"}
+
+
+def test_page_works_with_the_login_in_its_url(url: str) -> None:
+    with_login = url.replace("//", "//admin:secret@")
+    with opened(with_login, lambda: replies.with_master("redis2", 1)) as page:
+        expect(page.locator("#master")).to_have_text("redis2 is master")
