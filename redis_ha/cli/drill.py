@@ -176,6 +176,7 @@ def failover(
 
     Exit status 1 if a write is lost or the set does not recover.
     """
+    from redis_ha.drill import conditions
     from redis_ha.drill import run as drill_run
     from redis_ha.drill.plan import DrillPlan
 
@@ -187,6 +188,7 @@ def failover(
     kinds = _client_kinds(clients, mode)
     plan = DrillPlan(fault, report.HISTORIES, target, rounds, min_replicas, load, kinds, requests)
     plan = replace(plan, site=_explore(environment, site, requests), handover=not no_handover)
+    competitors = conditions.competing_processes()
     with (
         _prepared(environment, mode) as prepared,
         drill_tables.LiveDrill(f"{fault} {plan.spec}") as live,
@@ -202,6 +204,8 @@ def failover(
     if json != "-":
         output.verdict(result, good=drill.verdict == "valid")
         drill_tables.show_drill(drill, verbose=verbose)
+    for line in conditions.notes([drill], competitors, load):
+        output.note(line)
     if json:
         output.write_json(json, drill.as_json())
     output.saved(path)
@@ -250,6 +254,7 @@ def drill(
 
     Exit status 1 if a drill is not valid; comparisons do not count.
     """
+    from redis_ha.drill import conditions
     from redis_ha.drill.plan import series_plans
     from redis_ha.report import load as load_records
 
@@ -270,6 +275,7 @@ def drill(
         requests_per_s=requests,
     )
     visited = _explore(environment, site, requests)
+    competitors = conditions.competing_processes()
     with _prepared(environment, mode) as prepared:
         drills = _run_series(prepared, [replace(plan, site=visited) for plan in plans], folder)
     pairs = zip(plans, drills, strict=True)
@@ -277,11 +283,9 @@ def drill(
     summary = f"not valid: {', '.join(failed)}" if failed else "all applicable drills are valid"
     if json != "-":
         output.verdict(summary, good=not failed)
-        output.show(drill_tables.matrix(drills))
-        if unconfirmed := phrases.unconfirmed_text([drill for drill in drills if drill.is_judged]):
-            output.say(f"without WAIT: {unconfirmed}; the verdicts do not count them")
-        if comparison := drill_tables.compared_clients(drills):
-            output.show(comparison)
+        drill_tables.show_series(drills)
+    for line in conditions.notes(drills, competitors, load):
+        output.note(line)
     if json:
         output.write_json(json, [result.as_json() for result in drills])
     for path in report.write_report(load_records.record_files(folder), folder):

@@ -57,6 +57,15 @@ def show_drill(drill: Drill, *, verbose: bool) -> None:
         show(grid)
 
 
+def show_series(drills: Sequence[Drill]) -> None:
+    """Print the details after the verdict on several drills."""
+    show(matrix(drills))
+    if unconfirmed := phrases.unconfirmed_text([drill for drill in drills if drill.is_judged]):
+        say(f"without WAIT: {unconfirmed}; the verdicts do not count them")
+    if comparison := compared_clients(drills):
+        show(comparison)
+
+
 def drill_notes(drill: Drill) -> Iterator[str]:
     """Yield the masters and problems of a single round, refused writes, and other losses."""
     from redis_ha.report.model import client_figures
@@ -230,7 +239,7 @@ def matrix(drills: Sequence[Drill]) -> Table:
 
 
 def _seconds(value: float | None) -> str:
-    return "-" if value is None else f"{value:.2f}"
+    return "-" if value is None else phrases.seconds(value)
 
 
 def _or_never(value: float | None) -> str:
@@ -311,7 +320,7 @@ def live_lines(status: RoundStatus) -> dict[str, str]:
         phases = zip(vars(status.phases).values(), LIVE_PHASES, strict=True)
         reached = sorted((at_s, name) for at_s, name in phases if at_s is not None)
         for at_s, name in [(0.0, "fault"), *reached]:
-            lines[name] = f"+{at_s:.2f} s {name}"
+            lines[name] = f"+{phrases.with_unit(at_s)} {name}"
     return lines | {status.stage: f"{status.stage} …"}
 
 

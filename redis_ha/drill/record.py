@@ -198,7 +198,7 @@ class Drill:
 
     @property
     def recoveries_s(self) -> list[float]:
-        return [round_.rto_s for round_ in self.rounds if round_.rto_s is not None]
+        return [round(round_.rto_s, 3) for round_ in self.rounds if round_.rto_s is not None]
 
     @property
     def recovery_s(self) -> float | None:

@@ -38,7 +38,7 @@ def obstacle(target: Target) -> str | None:
         )
     if all(item.node.is_machine for item in target.nodes):
         return None
-    return "local nodes share the disk of this machine"
+    return "local nodes share the disk of this machine; use containers (`--provider docker`)"
 
 
 @contextmanager

@@ -23,7 +23,7 @@ TABLE = ("inet", "redis_ha_drill")
 def obstacle(target: Target) -> str | None:
     """Return why the target cannot be separated from the other nodes."""
     if not all(item.node.is_machine for item in target.nodes):
-        return "local nodes share the network of this machine"
+        return "local nodes share the network of this machine; use containers (`--provider docker`)"
     if not all(item.is_whole for item in target.nodes):
         return WHOLE_NODE
     if not target.others:

@@ -87,7 +87,10 @@ def power_obstacle(target: Target) -> str | None:
     """Return why the power of the target cannot be cut."""
     if not isinstance(target.environment.provider, PowerControl):
         name = target.environment.choice.name
-        return f"{name} nodes have no power to cut: `host` kills all of a node's processes"
+        return (
+            f"{name} nodes have no power to cut: `host` kills all of a node's processes; "
+            "or use containers (`--provider docker`)"
+        )
     return cold_obstacle(target)
 
 

@@ -31,7 +31,7 @@ def after_crash(view: View, history: str, master_s: float) -> str:
     if master_s < YOUNG_S:
         raise Declined(f"the server was master for less than {YOUNG_S:g} s")
     if view.waited_s > view.down_after_s / 2:
-        raise Declined("the guard reacted too late, and the Sentinels will notice the crash soon")
+        raise Declined("the guard reacted too late, and left the failover to the Sentinels")
     _check_sentinels(view)
     replicas = _replicas(view, history)
     if len(replicas) < view.size - 1:

@@ -74,12 +74,13 @@ MIN_REPLICAS = "min_replicas_to_write"
 
 def seconds(value: float | None) -> str:
     """Return a time without its unit."""
-    return NONE if value is None else f"{value:.2f}"
+    # Records keep milliseconds. Round as they do, so that the terminal and the report agree.
+    return NONE if value is None else f"{round(value, 3):.2f}"
 
 
 def with_unit(value: float | None) -> str:
     """Return a time with its unit."""
-    return NONE if value is None else f"{value:.2f} s"
+    return NONE if value is None else f"{seconds(value)} s"
 
 
 def number_of(value: int | None) -> str:
@@ -184,7 +185,7 @@ def resumed_text(recovery_s: float | None) -> str:
     """Return when writes continued."""
     if recovery_s is None:
         return "no recovery"
-    return f"writes again after {recovery_s:.2f} s" if recovery_s else "writes never stopped"
+    return f"writes again after {with_unit(recovery_s)}" if recovery_s else "writes never stopped"
 
 
 def expected_text(drill: Drill) -> str:

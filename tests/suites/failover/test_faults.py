@@ -47,9 +47,10 @@ def make_target(environment: Environment, fault: str, target: str = "", number: 
     )
 
 
-NO_NETWORK = "share the network of this machine"
+NO_NETWORK = "share the network of this machine; use containers (`--provider docker`)"
 LOCAL_OBSTACLES = {
-    "power": "have no power to cut: `host` kills all of a node's processes",
+    "power": "have no power to cut: `host` kills all of a node's processes; "
+    "or use containers (`--provider docker`)",
     "partition": NO_NETWORK,
     "partition-groups": NO_NETWORK,
     "partition-in": NO_NETWORK,
@@ -57,7 +58,7 @@ LOCAL_OBSTACLES = {
     "partition-web": NO_NETWORK,
     "partition-sentinel": NO_NETWORK,
     "loss": NO_NETWORK,
-    "disk-full": "share the disk of this machine",
+    "disk-full": "share the disk of this machine; use containers (`--provider docker`)",
 }
 """Why local nodes do not support some faults."""
 

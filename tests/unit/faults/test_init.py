@@ -216,9 +216,12 @@ def test_cold_start_without_power_control_restarts_processes() -> None:
     ]
 
 
-NO_NETWORK = "local nodes share the network of this machine"
-NO_DISK = "local nodes share the disk of this machine"
-NO_POWER = "local nodes have no power to cut: `host` kills all of a node's processes"
+NO_NETWORK = "local nodes share the network of this machine; use containers (`--provider docker`)"
+NO_DISK = "local nodes share the disk of this machine; use containers (`--provider docker`)"
+NO_POWER = (
+    "local nodes have no power to cut: `host` kills all of a node's processes; "
+    "or use containers (`--provider docker`)"
+)
 WHOLE = "this fault needs a whole node: leave out the port"
 NETWORK = tuple(name for name in STEPS if name.startswith(("partition", "loss")))
 OBSTACLES = [
