@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,7 @@ from redis_ha.cli import output
 from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Choices, Option
 from redis_ha.cli.parser import remainder
+from redis_ha.cli.streams import following
 from redis_ha.cli.task import TaskGroup, environment_task
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -29,16 +31,17 @@ if TYPE_CHECKING:
 
 FORMS = {
     "env": "these lines contain passwords: keep them out of git",
-    "redis-py": f"save it as app.py, then: {output.short_path(Path(sys.executable))} app.py",
-    "ioredis": "save it as app.mjs, then: npm install ioredis && node app.mjs",
-    "phpredis": "save it as app.php, then: php app.php",
+    "redis-py": str(output.short_path(Path(sys.executable))),
+    "ioredis": "npm install ioredis && node",
+    "phpredis": "php",
     "php-sessions": "this file contains a password, and needs `proxy.php_sessions = true`: see "
     "docs/php-sessions.md",
     "typo3": "for a site on this machine. Most sites are better off with the extension "
     f"redis_sentinel: `{CMD} typo3.extension` writes it, and `{CMD} typo3.settings --mode "
     "sentinel` prints its settings for any web server",
 }
-"""What `connect` can print, with the hint that follows it."""
+"""What `connect` can print, with the hint that follows it; for a program, the command to run it."""
+PROGRAM_FILES = {"redis-py": "app.py", "ioredis": "app.mjs", "phpredis": "app.php"}
 LANGUAGES = {"python": "redis-py", "node": "ioredis", "javascript": "ioredis", "php": "phpredis"}
 ENDLESS = re.compile(r"(?i)(?<!\S)(monitor|[ps]?subscribe|--stat|--latency\S*|-r -1)(?!\S)")
 """The arguments with which redis-cli runs until it is interrupted."""
@@ -59,10 +62,11 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     """Open redis-cli on the master, or print a client program.
 
     Words after `--` go to redis-cli: `connect -- GET example:1`.
+    A command without options also works if redis-cli is not installed.
     Only `env` and `php-sessions` print passwords. The programs read them from
     private files; repeat the command after `secrets.rotate`.
     """
-    from redis_ha.operations.connect import printed_form
+    from redis_ha.operations.connect import find_client, printed_form
 
     if library := LANGUAGES.get(form.lower()):
         raise RedisHaError(f"unknown form `{form}` (did you mean `{library}`?)")
@@ -74,17 +78,45 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
     if not environment.provider.running():
         environment.require_up()
     environment.require_own(is_current=True)  # an old folder has old passwords
+    args = remainder()
     if form:
         sys.stdout.write(printed_form(environment, form, user))
-        output.note(FORMS[form])
-    elif status := _run_client(environment, user):
+        output.note(_hint(form))
+    elif args and not args[0].startswith("-") and not find_client():
+        _send_command(environment, user, args)
+    elif status := _run_client(environment, user, args):
         raise Exit(code=status)
 
 
-def _run_client(environment: Environment, user: str) -> int:
+def _hint(form: str) -> str:
+    """Return what to do with a printed form. The shell may have saved it already."""
+    if form not in PROGRAM_FILES:
+        return FORMS[form]
+    target = Path(os.path.realpath("/dev/stdout"))
+    if os.access(target, os.R_OK) and target.is_file():
+        return f"run it with: {FORMS[form]} {shlex.quote(str(output.short_path(target)))}"
+    return f"save it as {PROGRAM_FILES[form]}, then: {FORMS[form]} {PROGRAM_FILES[form]}"
+
+
+def _send_command(environment: Environment, user: str, args: Sequence[str]) -> None:
+    from redis_ha.operations import plain_client
+    from redis_ha.operations.connect import master_client
+
+    is_endless = args[0].lower() in plain_client.STREAMING
+    with (
+        master_client(environment, user) as (master, client),
+        following() if is_endless else nullcontext(),
+    ):
+        output.note(f"master: {master}")
+        for reply in plain_client.send(client, args, is_terminal=sys.stdout.isatty()):
+            sys.stdout.buffer.write(reply)
+            sys.stdout.flush()
+    _suggest_drill(args)
+
+
+def _run_client(environment: Environment, user: str, args: Sequence[str]) -> int:
     from redis_ha.operations.connect import client_command
 
-    args = remainder()
     with client_command(environment, user) as command, ExitStack() as cleanup:
         output.note(f"master: {command.master}")
         handler = signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for redis-cli
@@ -105,6 +137,16 @@ def _suggest_drill(args: Sequence[str]) -> None:
 
             if fault := SYNONYMS.get(subcommand):
                 output.note(f"`{CMD} failover {fault}` tests this fault, and needs no DEBUG")
+
+
+def next_steps() -> list[tuple[str, str]]:
+    """Return the commands that `up` suggests, with their purposes."""
+    from redis_ha.operations.connect import find_client
+
+    prompt = ("connect", "open redis-cli on the master")
+    command = ("connect -- PING", "send a command to the master")
+    program = ("connect redis-py", "print a program that writes through a failover")
+    return [prompt if find_client() else command, program]
 
 
 def show_access(environment: Environment) -> None:

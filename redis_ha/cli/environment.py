@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha import roles
-from redis_ha.cli import connect, hooks, options, output, status, unfinished_undo
+from redis_ha.cli import connect, hooks, installation, options, output, status, unfinished_undo
 from redis_ha.cli.backup import KEY_OPTIONS
 from redis_ha.cli.effects import Values, validated_by
 from redis_ha.cli.options import Option
@@ -200,10 +200,6 @@ def _print_status(environment: Environment, snapshot: Snapshot) -> None:
     print_json(read_status(environment, snapshot).as_json(environment))
 
 
-CONNECT_STEPS = (
-    ("connect", "open redis-cli on the master"),
-    ("connect redis-py", "print a program that writes through a failover"),
-)
 NEXT_STEPS = (
     ("failover", "kill the master under load and measure the impact"),
     ("status --watch", "watch which node is master"),
@@ -228,13 +224,9 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
     else:
         replicas = ", ".join(replica.name for replica in snapshot.replicas)
         say(f"master: {snapshot.master}; replicas: {replicas or 'none'}")
-    for service, reason in result.missing_services.items():
-        state = (
-            f"The {service} may not be ready" if reason.is_temporary else f"There is no {service}"
-        )
-        say(f"{state}: {reason}")
+    _show_missing(environment, result)
     is_existing = isinstance(environment.provider, ExistingMachines)
-    steps = [*CONNECT_STEPS, *(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)]
+    steps = [*connect.next_steps(), *(NEXT_STEPS_ON_MACHINES if is_existing else NEXT_STEPS)]
     for role in roles.registry():
         if role not in result.missing and environment.nodes_with(role):
             if ready := hooks.READY.of(role):
@@ -245,6 +237,17 @@ def _show_environment(environment: Environment, result: UpResult, *, verbose: bo
     say("")
     connect.show_access(environment)
     output.next_steps(steps)
+
+
+def _show_missing(environment: Environment, result: UpResult) -> None:
+    """Print why optional services are missing. Those that lack programs share one notice."""
+    without_programs = installation.missing_packages(environment)
+    for service, reason in result.missing_services.items():
+        if reason.is_temporary:
+            say(f"The {service} may not be ready: {reason}")
+        elif service not in without_programs:
+            say(f"There is no {service}: {reason}")
+    installation.show_advice(environment, result.missing_services)
 
 
 @environment_task(
@@ -298,7 +301,7 @@ def heal(environment: Environment, json: bool = False, acknowledge: bool = False
     if json:
         print_json(current.as_json(environment))
     else:
-        status.show_status(current)
+        status.show_status(environment, current)
     status.require_healthy(environment, current)
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from redis_ha import proc
+from redis_ha.cli import installation
 from redis_ha.cli.output import note, say
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
@@ -48,6 +49,9 @@ def first_node(
         raise RedisHaError(f"no {service} on `{name}`; nodes with the role {role}: {names}")
     environment.require_up(node.name)
     if not all(node.units.is_active(process) for process in processes):
+        if advice := installation.advice(environment, [service]):
+            sentence, *commands = advice
+            raise CheckFailed(sentence, details=[f"`{command}`" for command in commands])
         raise CheckFailed(
             f"{node.name}: the {service} is not running; `{CMD} provision.{role}` starts it"
         )

@@ -12,7 +12,8 @@ from rich.console import Group
 from rich.live import Live
 from rich.text import Text
 
-from redis_ha.cli import output
+from redis_ha import roles
+from redis_ha.cli import installation, output
 from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.streams import following
 from redis_ha.cli.task import TaskGroup, existing_set, server_task
@@ -63,7 +64,7 @@ def status(environment: Environment, json: bool = False, watch: bool = False) ->
         output.print_json(current.as_json(environment))
     _require_existing(environment, current)
     if not json:
-        show_status(current)
+        show_status(environment, current)
     if all(master.has_error for master in current.snapshot.masters) and not existing_set(
         environment
     ):
@@ -86,8 +87,6 @@ def _require_existing(environment: Environment, current: EnvironmentStatus) -> N
 
 def require_healthy(environment: Environment, current: EnvironmentStatus) -> None:
     """Raise `CheckFailed` with all problems, if there are any."""
-    from redis_ha.providers import ExistingMachines
-
     if current.problems:
         unreachable = {
             problem.node for problem in current.found.problems if problem.kind == Kind.UNREACHABLE
@@ -95,15 +94,22 @@ def require_healthy(environment: Environment, current: EnvironmentStatus) -> Non
         is_stopped = (
             current.snapshot.stopped - unreachable and not current.found.connectivity_problem
         )
-        advice = LOST_MACHINE if isinstance(environment.provider, ExistingMachines) else STOPPED
-        hints = [advice] if is_stopped else []
+        hints = [_how_to_start(environment)] if is_stopped else []
         head, *lines = current.verdict.split("\n  ")
         if lines:
             raise CheckFailed(head, details=[*lines, *hints])
         raise CheckFailed(head, *hints)
 
 
-def show_status(current: EnvironmentStatus) -> None:
+def _how_to_start(environment: Environment) -> str:
+    from redis_ha.providers import ExistingMachines
+
+    if isinstance(environment.provider, ExistingMachines):
+        return LOST_MACHINE
+    return environment.provider.relocation_note() or STOPPED
+
+
+def show_status(environment: Environment, current: EnvironmentStatus) -> None:
     """Print the verdict, whether a failover would work, all warnings, and the tables."""
     from redis_ha.backup import history
     from redis_ha.verdict.summary import warning_lines
@@ -111,8 +117,9 @@ def show_status(current: EnvironmentStatus) -> None:
     found = current.found
     output.verdict(current.verdict, good=not current.problems)
     output.say(found.failover_line, style="" if found.is_ready else "yellow")
-    for line in (*explain_two_masters(current.snapshot), *explain_stopped(found.states)):
+    for line in explain_two_masters(current.snapshot):
         output.say(line)
+    _show_stopped(environment, found.states)
     # Reading the nodes gives more detail about held files than the guards' reports.
     warnings = [one for one in found.warnings if not (current.held and one.kind == Kind.UNDO_FILES)]
     for warning in (*warning_lines(warnings), *current.held):
@@ -180,6 +187,20 @@ def process_table(states: Sequence[ProcessState]) -> Table:
         state = Text(process.state, style=colour)
         rows.append((process.node, process.process, state, process.detail))
     return output.table("", ("node", "process", "state", "detail"), rows)
+
+
+def _show_stopped(environment: Environment, states: Sequence[ProcessState]) -> None:
+    """Print which optional processes do not run, and how to get them."""
+    stopped = {
+        state: roles.registry()[state.role].optional
+        for state in states
+        if state.state == "stopped" and not state.problem
+    }
+    without_programs = installation.missing_packages(environment) if stopped else {}
+    startable = [state for state, service in stopped.items() if service not in without_programs]
+    for line in explain_stopped(startable):
+        output.say(line)
+    installation.show_advice(environment, stopped.values())
 
 
 def explain_stopped(states: Sequence[ProcessState]) -> Iterator[str]:

@@ -7,8 +7,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import quote
 
+import redis
+
 from redis_ha import roles, state
 from redis_ha.cluster.reading import certificates, query
+from redis_ha.cluster.reading.client import PATIENT_S, connection
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import Node, loopback
@@ -211,7 +214,8 @@ def client_command(environment: Environment, user: str = "") -> Iterator[ClientC
         RedisHaError: the program is not installed, or there is no such user.
         CheckFailed: there is no master.
     """
-    program, login = _find_client(), _login(environment, "redis", _known_user(environment, user))
+    program = _require_client()
+    login = _login(environment, "redis", _known_user(environment, user))
     master, port = _current_master(environment), environment.topology.redis.port
     ca = _ca_file(environment)
     options = (
@@ -226,13 +230,30 @@ def client_command(environment: Environment, user: str = "") -> Iterator[ClientC
         yield ClientCommand(master.name, argv, variables)
 
 
-def _find_client() -> str:
-    if program := next(filter(None, map(locate, CLIENTS)), None):
+@contextmanager
+def master_client(environment: Environment, user: str = "") -> Iterator[tuple[str, redis.Redis]]:
+    """Yield the name of the master, and a client with the same login as `client_command`."""
+    login = _login(environment, "redis", _known_user(environment, user))
+    master, port = _current_master(environment), environment.topology.redis.port
+    options = {"user": login.user or None, "name": None, **environment.tls.client_options()}
+    with connection(
+        master.name, master.address, port, login.password, timeout_s=PATIENT_S, **options
+    ) as client:
+        yield master.name, client
+
+
+def find_client() -> str | None:
+    """Return the path of redis-cli or valkey-cli, None if neither is installed."""
+    return next(filter(None, map(locate, CLIENTS)), None)
+
+
+def _require_client() -> str:
+    if program := find_client():
         return program
     raise RedisHaError(
-        f"neither {' nor '.join(CLIENTS)} is installed",
+        f"the prompt and options need {' or '.join(CLIENTS)}, and neither is installed",
         fix="install one (Debian, Ubuntu: `apt-get install redis-tools`, Enterprise Linux: `dnf "
-        f"install valkey`, macOS: `brew install redis`); `{CMD} connect redis-py` needs neither",
+        f"install valkey`, macOS: `brew install redis`); `{CMD} connect -- PING` needs neither",
     )
 
 

@@ -261,6 +261,10 @@ class LocalProvider(Provider):
     def relocation_note(self) -> str:
         if not (former := local_paths.former_folder(self._folder)):
             return ""
+        try:
+            self._require_no_twins()
+        except ProviderError as refusal:
+            return str(refusal)
         action = "restarts" if self._detached_daemons() else "starts"
         return f"the nodes last started in {former}; `{CMD} up` {action} them in this folder"
 

@@ -22,6 +22,7 @@ class Payloads(Protocol):
 
 
 OBSTACLE = Hook[Callable[[Environment], str | None]]("provision", "obstacle")
+MISSING_PACKAGES = Hook[Callable[[Environment], list[str]]]("provision", "missing_packages")
 IS_ESSENTIAL = Hook[Callable[[Environment], bool]]("provision", "is_essential")
 REQUIRE_SOURCES = Hook[Callable[[Environment], None]]("provision", "require_sources")
 CONSENT = Hook[Callable[[Environment], str | None]]("provision", "consent")

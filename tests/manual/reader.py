@@ -5,7 +5,7 @@ import re
 import shlex
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -78,10 +78,19 @@ class Reader:
         """Run a step, which has to succeed and print what the page shows; return its output."""
         status, output = self.run(step.command)
         assert (status, step.missing(output)) == (0, []), f"$ {step.command}\n{output}"
-        if named := re.search(r"then:\s+(\S+)\s+app\.py", output):
+        if named := re.search(r"run it with:\s+(\S+)\s+app\.py", output):
             self.python = named[1]
             assert self.program != INV or self.python == PYTHON
         return output
+
+    def follow_demo(self, listed: Iterable[Step]) -> None:
+        """Run the steps. Like a person, let `app.py` write before and after the failover."""
+        for step in listed:
+            if " failover" in step.command:
+                self.wait_for_masters(1)
+            if step.command.startswith("kill "):
+                self.wait_for_masters(2)
+            self.follow(step)
 
     def wait_for_masters(self, count: int) -> None:
         """Wait until this many masters have confirmed writes of `app.py`."""

@@ -161,12 +161,20 @@ def _without_owner(info: tarfile.TarInfo) -> tarfile.TarInfo:
     return info
 
 
+@hooks.MISSING_PACKAGES.offer
+def missing_packages(environment: Environment) -> list[str]:
+    """Return the Debian packages that this machine lacks for Redis Commander."""
+    runs_here = not all(node.is_machine for node in environment.nodes_with(NAME))
+    packages = ["nodejs"] if runs_here and not shutil.which("node") else []
+    return [*packages, "npm"] if package_obstacle() else packages
+
+
 @hooks.OBSTACLE.offer
 def obstacle(environment: Environment) -> str | None:
     """Return why Redis Commander cannot run here, None if it can."""
-    nodes = environment.nodes_with(NAME)
-    if not all(node.is_machine for node in nodes) and not shutil.which("node"):
-        return "Node.js is not installed on this machine (Debian: `apt-get install nodejs`)"
+    if "nodejs" in (packages := missing_packages(environment)):
+        command = f"apt-get install {' '.join(packages)}"
+        return f"Node.js is not installed on this machine (Debian: `{command}`)"
     return package_obstacle()
 
 

@@ -68,11 +68,17 @@ def is_essential(environment: Environment) -> bool:
     return isinstance(environment.provider, ExistingMachines)
 
 
+@hooks.MISSING_PACKAGES.offer
+def missing_packages(environment: Environment) -> list[str]:
+    """Return the Debian packages that this machine lacks for the proxy."""
+    runs_here = not all(node.is_machine for node in environment.nodes_with(NAME))
+    return ["haproxy"] if runs_here and not locate("haproxy") else []
+
+
 @hooks.OBSTACLE.offer
 def obstacle(environment: Environment) -> str | None:
     """Return why the proxy cannot run here, None if it can."""
-    nodes = environment.nodes_with(NAME)
-    if not all(node.is_machine for node in nodes) and not locate("haproxy"):
+    if missing_packages(environment):
         return "HAProxy is not installed on this machine (Debian: `apt-get install haproxy`)"
     return None
 

@@ -25,6 +25,7 @@ from redis_ha.optional.typo3.role import (
     LOCKS,
     NAME,
     PACKAGE,
+    PHP_PACKAGES,
     SOURCES,
     STATE_FOLDER,
     VISITOR,
@@ -220,6 +221,17 @@ class InstalledSite:
 
     digest: str
     version: str
+
+
+@hooks.MISSING_PACKAGES.offer
+def missing_packages(environment: Environment) -> list[str]:
+    """Return the Debian packages that this machine lacks for the sample site."""
+    if environment.topology.table(Typo3).project:
+        return []
+    packages = [] if shutil.which("composer") else ["composer", "php-zip"]
+    packages += web_provision.missing_packages(environment)
+    runs_here = not all(node.is_machine for node in environment.nodes_with(NAME))
+    return [*packages, *PHP_PACKAGES] if packages and runs_here else packages
 
 
 @hooks.OBSTACLE.offer

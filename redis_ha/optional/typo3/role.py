@@ -28,6 +28,10 @@ CONSOLE = f"{LINKED}/typo3"
 LOOP = f"{LINKED}/site-scheduler.sh"
 SCHEDULER, WATCH = "scheduler", "watch"
 SOURCES = PROJECT / "php" / "site"
+PHP_PACKAGES = (
+    *("php-cli", "php-gd", "php-intl", "php-mbstring", "php-sqlite3", "php-xml", "php-zip"),
+)
+"""What a site on local nodes needs on this machine."""
 PACKAGE = "/usr/local/share/redis-ha/site"
 """The package of redis-ha with the pages of the site."""
 GRACEFUL, LOCKS = "b13/graceful-cache", "b13/distributed-locks"
@@ -261,10 +265,7 @@ ROLE = Role(
     tools=(
         Tool("composer", (), "the site's packages", "apt-get install composer"),
         Tool(
-            "php",
-            (),
-            "the site on the local provider",
-            "apt-get install php-cli php-gd php-intl php-mbstring php-sqlite3 php-xml php-zip",
+            "php", (), "the site on the local provider", f"apt-get install {' '.join(PHP_PACKAGES)}"
         ),
     ),
     secrets=(NAME, EDITOR, VISITOR),

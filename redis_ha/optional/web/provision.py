@@ -32,6 +32,8 @@ HTPASSWD = f"{FOLDER}/htpasswd"
 HASH_ROUNDS = 4
 """The lowest cost of bcrypt. nginx checks the hash for each poll of the status page, and serves no
 other request meanwhile. A generated password is too long to guess at any cost."""
+PACKAGES = {"nginx": "nginx-light", "php-fpm": "php-fpm"}
+PHP_EXTENSIONS = ("php-apcu", "php-redis")
 MEMORY = "/proc/meminfo"
 CHILD_MB = 64
 """The memory of a PHP process that runs TYPO3."""
@@ -47,19 +49,29 @@ def is_essential(environment: Environment) -> bool:
     return isinstance(environment.provider, ExistingMachines)
 
 
+@hooks.MISSING_PACKAGES.offer
+def missing_packages(environment: Environment) -> list[str]:
+    """Return the Debian packages that this machine lacks for a web node."""
+    packages = [PACKAGES[program] for program in _missing_programs(environment)]
+    return [*packages, *PHP_EXTENSIONS] if packages else []
+
+
 @hooks.OBSTACLE.offer
 def obstacle(environment: Environment) -> str | None:
     """Return why no web node can run here, None if it can."""
+    if not (missing := _missing_programs(environment)):
+        return None
+    command = f"apt-get install {' '.join(missing_packages(environment))}"
+    return f"{' and '.join(missing)} not installed on this machine (Debian: `{command}`)"
+
+
+def _missing_programs(environment: Environment) -> list[str]:
     nodes = [node for node in environment.nodes_with(NAME) if not node.is_machine]
-    missing = [
+    return [
         process.program.argv[0]
         for process in (nodes[0].processes.of(NAME) if nodes else ())
         if process.program and not supervisor.installed_program(process.program)
     ]
-    if not missing:
-        return None
-    packages = "`apt-get install nginx-light php-fpm php-redis php-apcu`"
-    return f"{' and '.join(missing)} not installed on this machine (Debian: {packages})"
 
 
 @hooks.PAYLOADS.offer

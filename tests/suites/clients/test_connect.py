@@ -15,6 +15,7 @@ import redis
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill.external_clients import _client_package
+from redis_ha.operations import connect, plain_client
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests import servers
@@ -146,6 +147,31 @@ def test_redis_cli_reaches_the_current_master_as_an_application(nodes: LocalSet)
         "app\n" if has_users else "default\n"
     )
     assert nodes.inv("connect", "--", "-e", "NONSENSE").status == 1
+
+
+EVERY_KIND = r"""
+return {1, 'a "b"\\\n\0\255', false, {}, {{2, ''}, {ok='OK'}}, {err='ERR x'}, 7, 8, 9, 10}
+"""
+
+
+@pytest.mark.parametrize("is_terminal", [False, True], ids=["pipe", "terminal"])
+def test_replies_are_the_same_without_redis_cli(nodes: LocalSet, is_terminal: bool) -> None:
+    wait.wait_healthy(nodes.environment)
+    commands = [("PING",), ("ECHO", "OK"), ("GET", "none"), ("KEYS", "none"), ("NONSENSE", "ä")]
+    commands += [("ACL", "WHOAMI"), ("INFO", "cluster"), ("EVAL", EVERY_KIND, "0")]
+    with (
+        connect.client_command(nodes.environment) as cli,
+        connect.master_client(nodes.environment) as (_, client),
+    ):
+        argv = (*cli.argv, "--no-raw" if is_terminal else "--raw")
+        for args in commands:
+            expected = subprocess.check_output([*argv, *args], env=os.environ | cli.variables)
+            assert b"".join(plain_client.send(client, args, is_terminal=is_terminal)) == expected
+
+
+def test_only_options_need_redis_cli(nodes: LocalSet, tmp_path: Path) -> None:
+    assert nodes.inv("connect", "--", "ECHO", "-n", PATH=str(tmp_path)).out == "-n\n"
+    assert "redis-tools" in nodes.inv("connect", "--", "-n", "1", "PING", PATH=str(tmp_path)).error
 
 
 def variables_of(nodes: LocalSet, *words: str) -> dict[str, str]:

@@ -107,6 +107,7 @@ def test_bash_shows_completions(typed: str, offered: list[str], tmp_path: Path) 
     assert bash_completions(typed, tmp_path) == offered
 
 
+@pytest.mark.slow  # the quick tier hides the optional shells
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_completion_script_is_valid(shell: str) -> None:
     text = parser.script(shell)

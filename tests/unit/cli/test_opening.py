@@ -7,7 +7,7 @@ import pytest
 from redis_ha.cli import pages
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.nodes.environment import Environment
-from tests.unit.builders import folders
+from tests.unit.builders import folders, program
 
 
 class Units:
@@ -40,7 +40,17 @@ def test_node_without_role_is_refused(tmp_path: Path) -> None:
         select(web_environment(tmp_path, "nginx", "php"), "redis1")
 
 
-def test_stopped_service_is_refused_with_fix(tmp_path: Path) -> None:
+def test_stopped_service_is_refused_with_fix(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    for name in ("nginx", "php-fpm"):
+        program(tmp_path / "bin", name, "")
     message = "^web1: the site is not running; `./inv provision.web` starts it$"
     with pytest.raises(CheckFailed, match=message):
         select(web_environment(tmp_path, "nginx"), "")
+
+
+def test_service_without_its_programs_gets_the_advice_of_up(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("redis_ha.tool.SYSTEM_FOLDERS", ())
+    with pytest.raises(CheckFailed, match=r"apt-get install .* nginx-light .*\n  `./inv up`$"):
+        select(web_environment(tmp_path), "")

@@ -79,6 +79,7 @@ def test_copy_neither_starts_beside_the_original_nor_stops_it(
     monkeypatch.setattr(state, "STATE", shutil.copytree(state.STATE, tmp_path / "copy"))
     with pytest.raises(ProviderError, match="the nodes of the original"):
         provider().up(print)
+    assert provider().relocation_note().endswith("run `down` in that project first")
     provider().down(purge=True)
     assert local_daemon.find(config) == daemon
 
