@@ -53,6 +53,8 @@ nox.options.sessions = ["unit", "lint", "shell", "lifecycle"]
 
 SCRIPT_PATTERNS = ("*.sh", "*.bash", "*.bats")
 CI_SCRIPTS = (".ci/install", ".ci/job", ".ci/job-inside", ".ci/run")
+BARE_PATH = ("-p", "tests.bare_path")
+"""Quick tests see only the programs of a minimal Debian, and those that they declare."""
 SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")
 """One sequence with three nodes."""
 
@@ -93,7 +95,8 @@ def failover(session: nox.Session, provider: str) -> None:
 def unit(session: nox.Session) -> None:
     """The library without nodes."""
     workers = ("--numprocesses=auto", "--dist=worksteal")
-    run_pytest(session, "tests/unit", "--quiet", "-m", "not slow and not night", *workers)
+    selection = ("tests/unit", "-m", "not slow and not night")
+    run_pytest(session, *selection, "--quiet", *workers, *BARE_PATH)
 
 
 @nox.session(tags=["quick"], venv_backend="virtualenv", reuse_venv=True)
@@ -130,7 +133,7 @@ def slow_shell(session: nox.Session) -> None:
 @nox.session(tags=["quick", "local"])
 def lifecycle(session: nox.Session) -> None:
     """One real set from up to failover, restore and down."""
-    run_pytest(session, "tests/suites/commands/test_lifecycle.py", "--provider=local")
+    run_pytest(session, "tests/suites/commands/test_lifecycle.py", "--provider=local", *BARE_PATH)
 
 
 @nox.session

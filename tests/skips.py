@@ -1,9 +1,10 @@
 """Skips tests that cannot run here, and lists them at the end. In CI any other skip is an error.
 
-Three markers name the condition:
+Four markers name the condition:
 
 - `@pytest.mark.only_on(PROVIDER, ..., reason=...)`: the providers on which a test can run
 - `@pytest.mark.needs(NAME)`: something that this machine may lack; a key of `NEEDS`
+- `@pytest.mark.programs(NAME, ...)`: names in `.ci/packages`; with CI=true a missing one fails
 - `@pytest.mark.not_emulated(reason=...)`: Vagrant's machines are too slow for it without KVM
 
 The scheduled workflows have all of `NEEDS`, so there a test fails if something is missing.
@@ -25,6 +26,7 @@ from tests.runner import sessions
 MARKERS = (
     "only_on(*providers, reason): skip the test on other providers",
     "needs(name): skip the test on machines without it",
+    "programs(*names): skip the test on machines without these programs, except in CI",
     "not_emulated(reason): skip the test on virtual machines with emulated processors",
     "machine: `only_on` leaves out local nodes; this plugin adds the marker",
 )
@@ -113,6 +115,16 @@ def unmet_need(item: pytest.Item) -> str | None:
     return next(filter(None, needs), None)
 
 
+def declared_programs(item: pytest.Item) -> list[str]:
+    """Return the programs that a test needs besides those of a minimal system."""
+    return sorted({name for marker in item.iter_markers("programs") for name in marker.args})
+
+
+def missing_program(item: pytest.Item) -> str | None:
+    """Return which declared program this machine lacks, None if it has all of them."""
+    return next(sessions.missing(declared_programs(item)), None)
+
+
 def _is_ci() -> bool:
     return os.environ.get("CI") == "true"
 
@@ -141,13 +153,19 @@ class Skips:
             reason = wrong_provider(item, self.provider) or too_slow(item, self.provider)
             if not (reason or (self.is_night and _is_ci())):
                 reason = unmet_need(item)
+            if not (reason or _is_ci()):
+                reason = missing_program(item)
             if reason:
                 item.user_properties.append(HAS_REASON)
                 item.add_marker(pytest.mark.skip(reason=reason))
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        if HAS_REASON not in item.user_properties and (reason := unmet_need(item)):
+        if HAS_REASON in item.user_properties:
+            return
+        if reason := missing_program(item):
+            pytest.fail(f"CI=true, but this test cannot run here: {reason}", pytrace=False)
+        if reason := unmet_need(item):
             pytest.fail(f"a scheduled workflow must run this test: {reason}", pytrace=False)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

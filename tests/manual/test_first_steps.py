@@ -30,16 +30,12 @@ def prepared(reader: Reader) -> Iterator[Reader]:
         reader.run(f"{SELECT}; ./inv down --purge")
 
 
-def follow(reader: Reader, listed: Iterable[Step], *, is_tutorial: bool = True) -> None:
-    """Run the steps. Like a person, let the program write before and after the failover."""
+def follow(reader: Reader, listed: Iterable[Step]) -> None:
+    """Run the steps on the tutorial's set."""
     for step in listed:
         if " failover" in step.command:
-            if is_tutorial:
-                shorten_periods(reader)
-            reader.wait_for_masters(1)
-        if step.command.startswith("kill "):
-            reader.wait_for_masters(2)
-        reader.follow(step)
+            shorten_periods(reader)
+        reader.follow_demo([step])
 
 
 def shorten_periods(reader: Reader) -> None:
@@ -60,9 +56,9 @@ def test_tutorial(prepared: Reader) -> None:
 @pytest.mark.night
 def test_readme(prepared: Reader) -> None:
     """The tutorial's inventory takes the place of `default`, whose addresses may be in use."""
-    clone, *rest = steps(page("README.md"))
-    assert clone.command.startswith("git clone ")
-    follow(prepared, [Step(SELECT), *rest])
+    up, test, *rest = steps(page("README.md"))
+    assert test.command == "./inv test"  # the session `bare_machine` runs it
+    follow(prepared, [Step(SELECT), up, *rest])
     assert not (prepared.folder / ".state/tutorial/local").exists()
 
 
@@ -72,12 +68,12 @@ def test_readme(prepared: Reader) -> None:
 @pytest.mark.parametrize("reader", ["checkout"], indirect=True)
 def test_readme_with_docker(reader: Reader) -> None:
     """Nothing is selected or prepared: `up` finds the engine, and builds the images."""
-    _, up, *rest = steps(page("README.md"))
+    up, _test, *rest = steps(page("README.md"))
     for folder in ("docker", "php", "requirements"):  # the reader's copy has only the core
         shutil.copytree(PROJECT / folder, reader.folder / folder, symlinks=True, dirs_exist_ok=True)
     try:
         assert "default is up (docker)" in reader.follow(up)
-        follow(reader, rest, is_tutorial=False)
+        reader.follow_demo(rest)
         assert not (reader.folder / ".state/default/docker").exists()
     finally:
         if (reader.folder / ".state/default/docker").exists():

@@ -1,23 +1,26 @@
 """Run Nox sessions, several at a time. No session runs twice."""
 
 import os
+import re
 import shlex
 import subprocess
 import sys
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from itertools import chain, takewhile
+from pathlib import Path
 from tempfile import NamedTemporaryFile
-from threading import Event
+from threading import Event, Thread
 
 from redis_ha import inventory
 from redis_ha.cli.output import note
 from redis_ha.errors import CheckFailed
 from redis_ha.report import REPORTS
 from redis_ha.templates import PROJECT
+from redis_ha.wait import now_s
 from tests.runner.environments import INV, borrowed
 from tests.runner.sessions import SHARED_NODES, Run, run_named
 from tests.runner.summary import Outcome, file_time_s, nox_line, read_results, summary_lines
@@ -27,6 +30,9 @@ FAILURES = "failures.txt"
 """A report for `.ci/job`. Each session adds its lines as it ends, so they survive a timeout."""
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
+PROGRESS_S = 10
+_running: dict[Path, str] = {}
+"""The title of each running command, by its log."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +53,8 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     Raises:
         CheckFailed: a session failed, or cannot run although CI=true.
     """
-    runnable = _runnable(runs)
+    blockers = _blockers(runs)
+    runnable = [run for run in runs if run.name not in blockers]
     with_nodes = [run for run in runnable if run.session.has_nodes]
     without_nodes = [run.name for run in runnable if not run.session.has_nodes]
     REPORTS.mkdir(exist_ok=True)
@@ -55,11 +62,13 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     stopped = Event()
     queue = [Job(without_nodes), *jobs(with_nodes)]
     threads = parallel + 1 if without_nodes and parallel > 1 else parallel
+    Thread(target=_show_progress, args=(stopped,), daemon=True).start()
     with ThreadPoolExecutor(threads) as pool:
         try:
             outcomes = list(chain(*pool.map(lambda job: _run_job(job, stopped), queue)))
         finally:
             stopped.set()  # after Ctrl-C the jobs only remove their nodes
+    outcomes += [Outcome.skipped(name, reason) for name, reason in blockers.items()]
     sys.stdout.writelines(f"{line}\n" for line in summary_lines(outcomes))  # unwrapped, for copying
     sys.stdout.flush()
     if failed := [outcome.session for outcome in outcomes if any(outcome.failures())]:
@@ -82,13 +91,33 @@ def _inventory(run: Run) -> str:
     return f"tests/suites/inventories/{name}.toml" if name else "default"
 
 
-def _runnable(runs: Sequence[Run]) -> list[Run]:
+def _show_progress(stopped: Event) -> None:
+    """Say at intervals how far the running sessions are. Their output follows when they end."""
+    started_s = now_s()
+    while not stopped.wait(PROGRESS_S):
+        minutes, seconds = divmod(round(now_s() - started_s), 60)
+        if states := [_progress(title, log) for log, title in _running.copy().items()]:
+            note(f"{minutes}:{seconds:02} running: {', '.join(states)}")
+
+
+def _progress(title: str, log: Path) -> str:
+    """Return the name of a session, with pytest's percentage or else the current program."""
+    name = title.removeprefix(".venv/bin/nox -s ").partition(" -- ")[0].strip("'")
+    with suppress(FileNotFoundError):  # it has just ended
+        output = log.read_text(encoding="utf-8", errors="replace")
+        if steps := re.findall(r"(?m)\d+%(?=\]$)|(?<=^nox > )[a-z][\w-]*", output):
+            return f"{name} ({steps[-1]})"
+    return name
+
+
+def _blockers(runs: Sequence[Run]) -> dict[str, str]:
+    """Return why sessions cannot run here, by name."""
     reasons = {run.name: reason for run in runs if (reason := run.blocker())}
     for name, reason in reasons.items():
         note(f"skipped: {name} ({reason})")
     if reasons and os.environ.get("CI") == "true":
         raise CheckFailed(f"CI=true, but these sessions cannot run here: {', '.join(reasons)}")
-    return [run for run in runs if run.name not in reasons]
+    return reasons
 
 
 def jobs(runs: Sequence[Run]) -> list[Job]:
@@ -153,7 +182,9 @@ def call(*command: str, title: str) -> tuple[int, str]:
     folder.mkdir(parents=True, exist_ok=True)
     with NamedTemporaryFile("a+", errors="replace", dir=folder, suffix=".log") as log:
         print(title, file=log, flush=True)
+        _running[Path(log.name)] = title
         status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        del _running[Path(log.name)]
         log.seek(0)
         log.readline()
         sys.stdout.write(output := log.read())

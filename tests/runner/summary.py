@@ -17,6 +17,8 @@ CAUSES = (
 )
 """Where the output of a session says why it failed, the most precise pattern first."""
 CAUSE_LENGTH = 160
+LISTED_SKIPS = 5
+"""For each reason. The output of a session names all of its skipped tests."""
 
 
 @dataclass(frozen=True)
@@ -71,6 +73,11 @@ class Outcome:
     tests: Results = field(default_factory=Results)
     options: Sequence[str] = ()
 
+    @classmethod
+    def skipped(cls, session: str, reason: str) -> "Outcome":
+        """Return the outcome of a session that cannot run here."""
+        return cls(session, tests=Results(skipped=[Case(session, reason)]))
+
     def failures(self) -> Iterator[str]:
         """Yield a line for each failed test, or else for the session if it has failed."""
         for test in self.tests.failed:
@@ -99,7 +106,10 @@ def summary_lines(outcomes: Sequence[Outcome]) -> Iterator[str]:
             skipped[test.message].append(f"{outcome.session}: {what}")
     for reason, names in skipped.items():
         yield f"skipped: {reason}"
-        yield from (f"  {name}" for name in dict.fromkeys(names))
+        distinct = [*dict.fromkeys(names)]
+        yield from (f"  {name}" for name in distinct[:LISTED_SKIPS])
+        if others := distinct[LISTED_SKIPS:]:
+            yield f"  and {len(others)} more"
     passed = sum(outcome.tests.passed for outcome in outcomes)
     failures = [line for outcome in outcomes for line in outcome.failures()]
     yield f"{passed} passed, {len(failures)} failed, {sum(map(len, skipped.values()))} skipped"

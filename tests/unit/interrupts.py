@@ -10,14 +10,18 @@ import pytest
 from redis_ha.wait import now_s, wait_until
 
 END_S = 5
+ENDLESS_S = 600
+"""The duration of work that Ctrl-C has to end. It exceeds the timeout of a test."""
 
 
 @contextmanager
-def interrupted_when(condition: Callable[[], object]) -> Iterator[None]:
+def interrupted_when(
+    condition: Callable[[], object], time_limit: Callable[[float, float], None]
+) -> Iterator[None]:
     """Press Ctrl-C as soon as a condition is true; the block has to end soon afterwards."""
 
     def interrupt() -> None:
-        wait_until(condition, what="the time for Ctrl-C", timeout_s=10)
+        wait_until(condition, what="the time for Ctrl-C", timeout_s=60)
         moments.append(now_s())
         signal.pthread_kill(main, signal.SIGINT)
 
@@ -32,4 +36,4 @@ def interrupted_when(condition: Callable[[], object]) -> Iterator[None]:
     finally:
         thread.join()
         signal.signal(signal.SIGINT, handler)
-    assert now_s() - moments[0] < END_S
+    time_limit(now_s() - moments[0], END_S)

@@ -12,7 +12,7 @@ from redis_ha import interrupt, proc
 from redis_ha.concurrency import Once, SingleFlight, for_each, run_each
 from redis_ha.errors import SeveralFailed, TimedOut, Unreachable
 from redis_ha.wait import wait_until
-from tests.unit.interrupts import interrupted_when
+from tests.unit.interrupts import ENDLESS_S, interrupted_when
 
 
 @dataclass(frozen=True)
@@ -85,7 +85,7 @@ def test_run_each_accepts_no_items() -> None:
     assert run_each([], fails_on_a) == {}
 
 
-def test_ctrl_c_ends_only_resumable_work(tmp_path: Path) -> None:
+def test_ctrl_c_ends_only_resumable_work(tmp_path: Path, time_limit) -> None:
     ended: list[str] = []
     files = {name: tmp_path / name for name in "abc"}
 
@@ -94,7 +94,7 @@ def test_ctrl_c_ends_only_resumable_work(tmp_path: Path) -> None:
         with interrupt.resumable() if item.name != "a" else nullcontext():
             ended.append(f"{item.name}{proc.run('sh', '-c', command, check=False).status}")
 
-    with interrupted_when(lambda: all(file.exists() for file in files.values())):
+    with interrupted_when(lambda: all(file.exists() for file in files.values()), time_limit):
         run_each(ITEMS, work)
     assert sorted(ended) == ["a0", "b-15", "c-15"]
 
@@ -122,15 +122,15 @@ def test_ctrl_c_during_the_start_of_a_thread_ends_its_work(monkeypatch: pytest.M
     assert cancelled.is_set()
 
 
-def test_ctrl_c_ends_a_resumable_wait() -> None:
+def test_ctrl_c_ends_a_resumable_wait(time_limit) -> None:
     begun = threading.Event()
 
     def wait(_: Item) -> None:
         begun.set()
         with interrupt.resumable():
-            wait_until(lambda: False, what="nothing", timeout_s=30)
+            wait_until(lambda: False, what="nothing", timeout_s=ENDLESS_S)
 
-    with interrupted_when(begun.is_set):
+    with interrupted_when(begun.is_set, time_limit):
         run_each(ITEMS, wait)
 
 

@@ -137,3 +137,30 @@ def test_limits_on_time_apply_only_at_night(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\nmarkers = night")
     run(pytester, NIGHT).assert_outcomes(passed=1, deselected=1)
     run(pytester, NIGHT, "--night").assert_outcomes(failed=2)
+
+
+SSH = """
+import subprocess, pytest
+
+@pytest.mark.programs("ssh")
+def test_declared(): subprocess.run("ssh -V", shell=True, check=True)
+
+def test_undeclared(): subprocess.run("ssh -V", shell=True, check=True)
+"""
+
+
+@pytest.mark.parametrize(("ci", "outcome"), [("true", "errors"), ("", "skipped")])
+def test_a_missing_program_fails_only_in_ci(ci, outcome, pytester, monkeypatch) -> None:
+    monkeypatch.setenv("CI", ci)
+    monkeypatch.setenv("PATH", str(pytester.path))
+    monkeypatch.setattr("redis_ha.tool.SYSTEM_FOLDERS", ())
+    result = run(pytester, SSH, "-k", "test_declared")
+    result.assert_outcomes(**{outcome: 1})
+    result.stdout.fnmatch_lines(["*no ssh: *"])
+
+
+@pytest.mark.programs("dpkg", "ssh")
+def test_an_undeclared_program_is_hidden(pytester: pytest.Pytester) -> None:
+    result = run(pytester, SSH, "-p", "tests.bare_path")
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["FAILED *::test_undeclared*"])

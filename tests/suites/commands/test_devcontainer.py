@@ -4,20 +4,19 @@ import os
 import re
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
-import docker
 import pytest
 
 from redis_ha import proc, state
 from redis_ha.nodes.pages import responds
 from redis_ha.optional.typo3 import provision as typo3_provision
-from redis_ha.providers import docker_image
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.manual.reader import INV, Reader, Step, blocks, steps
 from tests.php.servers import free_port
+from tests.suites.support import images
 from tests.suites.support.machines import NAME, Machines, machines, project
 from tests.suites.support.typo3_user import Typo3User
 from tests.unit.docs.pages import page
@@ -29,21 +28,14 @@ MANUAL = page("docs/installation.md")
 (RUN_LINE,) = (step.command for step in steps(MANUAL) if step.command.startswith("docker run"))
 (SSH_OPTIONS,) = (block.strip() for block in blocks(MANUAL, "text") if "SSH_AUTH_SOCK" in block)
 BUILD = '"$(docker build -q .devcontainer)"'
-BASE, TRUSTING = "debian:trixie-slim", "redis-ha-test:trusting"
 PREFIX = f"redis-ha-test-{os.getpid()}"
 """For the names of volumes and containers."""
 
 
 @pytest.fixture(scope="module")
 def image() -> str:
-    files = docker_image._build_context()
-    files["Dockerfile"] = (
-        PROJECT / "tests/suites/support/files/hosts/trusting.Dockerfile"
-    ).read_bytes()
-    with closing(docker.from_env()) as client:
-        docker_image._ensure_base(client, print, BASE)
-        docker_image._build_image(client, TRUSTING, files, BASE, {"BASE_IMAGE": BASE})
-    words = ("build", "--quiet", f"--build-arg=BASE_IMAGE={TRUSTING}", ".devcontainer")
+    base = images.build("trusting", "debian:trixie-slim")
+    words = ("build", "--quiet", f"--build-arg=BASE_IMAGE={base}", ".devcontainer")
     return proc.run("docker", *words, cwd=PROJECT, timeout_s=1200).stdout.strip()
 
 
@@ -83,16 +75,11 @@ def container(image: str, home: Path, options: str = "", port: int = 0) -> Itera
 
 
 def test_the_commands_of_the_readme_work(image: str, laptop: Path) -> None:
-    first_block = steps(page("README.md"))[1:7]
+    up, _test, *demo = steps(page("README.md"))
     with container(image, laptop) as reader:
         assert reader.follow(Step("id -u")) == "1000\n"
-        for step in first_block:
-            if " failover" in step.command:
-                reader.wait_for_masters(1)
-            if step.command.startswith("kill "):
-                reader.wait_for_masters(2)
-            reader.follow(step)
-        assert first_block[-1].command == "./inv down --purge"
+        reader.follow_demo([up, *demo])
+        assert demo[-1].command == "./inv down --purge"
         reader.follow(Step("./inv report"))
     assert "<svg" in (laptop / "checkout/reports/report.html").read_text()
 

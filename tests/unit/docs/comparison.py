@@ -36,8 +36,8 @@ def headline(measured: str) -> str:
         )
         for guards, plain in _faults(measured)
     }
-    alone = "with Sentinel alone"
-    head = ("fault", "pause with redis-ha", alone, "confirmed writes lost with redis-ha", alone)
+    sets = ("redis-ha", "Sentinel alone")
+    head = ("fault", *(f"{figure} with {name}" for figure in ("pause", "lost") for name in sets))
     return table(head, "lrrrr", [(name, *figures[fault]) for fault, name in HEADLINE.items()])
 
 

@@ -1,6 +1,7 @@
 """Third-party clients and their programs."""
 
 import json
+import os
 import sys
 from pathlib import Path
 
@@ -83,7 +84,7 @@ def test_unknown_kind_of_client_is_refused(tmp_path: Path) -> None:
 def test_npm_package_is_installed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(npm, "CACHE", tmp_path / "cache")
     program(tmp_path / "bin", "npm", f"""echo "$1" >>{tmp_path / "calls"}""")
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.defpath}")
     first, second = external_clients._client_package(), external_clients._client_package()
     assert first == second
     assert (first / "writer.mjs").exists()

@@ -1,5 +1,6 @@
 """The SSH server of the tests of nodes."""
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,7 +18,7 @@ def ssh(tmp_path: Path) -> Iterator[Ssh]:
     ssh_keys.ensure_key(tmp_path / "login")
     program(tmp_path / "bin", "sudo", '[ "$1" = -n ] || exit 9; shift; SUDO=yes exec "$@"')
     environment = {
-        "PATH": f"{tmp_path / 'bin'}:/usr/bin:/bin",
+        "PATH": f"{tmp_path / 'bin'}:{os.defpath}",
         "TMPDIR": str(tmp_path),
         "LC_ALL": "C",
     }

@@ -18,7 +18,7 @@ from redis_ha.nodes import ssh as nodes_ssh
 from redis_ha.nodes.ssh import SshNode
 from redis_ha.providers import Ssh, ssh_keys, ssh_login
 from tests.unit.builders import program
-from tests.unit.interrupts import interrupted_when
+from tests.unit.interrupts import ENDLESS_S, interrupted_when
 from tests.unit.nodes.doubles import AWKWARD, node_of
 
 
@@ -113,27 +113,33 @@ def test_command_that_times_out_is_ended_on_the_node(node: SshNode, tmp_path: Pa
     assert not Path(f"/proc/{pid.read_text().strip()}").exists()
 
 
-def test_ctrl_c_ends_a_resumable_command_on_the_node(node: SshNode, tmp_path: Path) -> None:
+def test_ctrl_c_ends_a_resumable_command_on_the_node(node, tmp_path, time_limit) -> None:
     pid = tmp_path / "pid"
 
     def work(node: SshNode) -> None:
         with interrupt.resumable():
-            node.run("sh", "-c", f"echo $$ >'{pid}'; sleep 30; true", sudo=True)
+            script = f"echo $$ >'{pid}'; sleep {ENDLESS_S}; true"
+            node.run("sh", "-c", script, sudo=True, timeout_s=ENDLESS_S)
 
-    with interrupted_when(lambda: pid.exists() and pid.read_text()):
+    with interrupted_when(lambda: pid.exists() and pid.read_text(), time_limit):
         run_each([node], work)
     assert not Path(f"/proc/{pid.read_text().strip()}").exists()
 
 
-def test_ctrl_c_ends_a_resumable_upload(node: SshNode, tmp_path: Path) -> None:
-    program(tmp_path / "bin", "tar", f"touch '{tmp_path}/begun'; exec sleep 5")
+def test_ctrl_c_ends_a_resumable_upload(node, tmp_path, time_limit, monkeypatch) -> None:
+    monkeypatch.setattr(nodes_ssh, "UPLOAD_TIMEOUT_S", ENDLESS_S)
+    stall = f"cd '{tmp_path}'; touch begun; while [ -e begun ]; do sleep 0.1; done"
+    program(tmp_path / "bin", "tar", stall)
 
     def work(node: SshNode) -> None:
         with interrupt.resumable(), node.upload({"a": bytes(50 * nodes_ssh.CHUNK)}):
             pytest.fail("it is complete")
 
-    with interrupted_when((tmp_path / "begun").exists):
-        run_each([node], work)
+    try:
+        with interrupted_when((tmp_path / "begun").exists, time_limit):
+            run_each([node], work)
+    finally:
+        (tmp_path / "begun").unlink()
 
 
 def test_output_is_passed_on_line_by_line(node: SshNode, capfd: pytest.CaptureFixture[str]) -> None:
@@ -267,6 +273,7 @@ def test_connection_that_ends_during_a_command_is_unreachable(node: SshNode, ssh
         node.run("sh", "-c", "echo started; sleep 3", on_line=disconnect)
 
 
+@pytest.mark.programs("ssh")
 def test_error_of_a_failed_tunnel_has_the_reason(ssh: Ssh) -> None:
     ssh.known_hosts.write_text("")
     node = node_of(ssh)
@@ -278,6 +285,7 @@ def test_error_of_a_failed_tunnel_has_the_reason(ssh: Ssh) -> None:
     node.close()
 
 
+@pytest.mark.programs("ssh")
 def test_parallel_tunnels_have_different_ports(node: SshNode, ssh: Ssh) -> None:
     other = node_of(ssh)
     with (
@@ -294,6 +302,7 @@ def test_parallel_tunnels_have_different_ports(node: SshNode, ssh: Ssh) -> None:
             socket.create_connection(place).close()
 
 
+@pytest.mark.programs("ssh")
 def test_tunnel_does_not_use_a_port_of_another_program(
     node: SshNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:

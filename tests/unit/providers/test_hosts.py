@@ -51,7 +51,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Machine
     _, host_key = ssh_keys.ensure_key(tmp_path / "host")
     ssh_keys.ensure_key(tmp_path / "login")
     program(tmp_path / "bin", "sudo", SUDO)
-    path = {"PATH": f"{tmp_path / 'bin'}:/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
+    path = {"PATH": f"{tmp_path / 'bin'}:{os.defpath}", "LC_ALL": "C.UTF-8"}
     with served(tmp_path / "host", tmp_path / "login", path, SSH_PASSWORD) as port:
         yield Machine(tmp_path, port, host_key)
 
@@ -62,6 +62,7 @@ def node_of(provider: HostsProvider) -> SshNode:
     return SshNode(host, host.access, inventory.load("default").processes(host.spec))
 
 
+@pytest.mark.programs("ssh")
 def test_unknown_host_key_stops_with_its_fingerprint(machine: Machine) -> None:
     with pytest.raises(Unreachable) as caught:
         machine.provider().running()
@@ -88,6 +89,7 @@ def refusal_of_two_servers(machine: Machine, **settings: str) -> list[str]:
     return str(caught.value).splitlines()
 
 
+@pytest.mark.programs("ssh")
 def test_unknown_host_keys_and_their_commands_each_have_a_line(machine: Machine) -> None:
     assert refusal_of_two_servers(machine) == [
         "SSH host key not found in known_hosts",
@@ -101,6 +103,7 @@ def test_unknown_host_keys_and_their_commands_each_have_a_line(machine: Machine)
     ]
 
 
+@pytest.mark.programs("ssh")
 def test_unknown_key_of_a_shared_jump_host_is_listed_once(machine: Machine) -> None:
     lines = refusal_of_two_servers(machine, jump=f"ops@127.0.0.1:{machine.port}")
     assert [line for line in lines if "SHA256:" in line] == [
@@ -108,6 +111,7 @@ def test_unknown_key_of_a_shared_jump_host_is_listed_once(machine: Machine) -> N
     ]
 
 
+@pytest.mark.programs("ssh")
 def test_changed_host_key_is_not_listed_among_unknown_ones(machine: Machine) -> None:
     _, other = ssh_keys.ensure_key(machine.home / "other")
     replace(machine, host_key=other).accept()
@@ -121,6 +125,7 @@ def test_changed_host_key_is_not_listed_among_unknown_ones(machine: Machine) -> 
     ]
 
 
+@pytest.mark.programs("ssh")
 def test_each_unusable_machine_has_a_line(machine: Machine) -> None:
     keys = {f"[{host}]:{machine.port}": machine.host_key for host in ("127.0.0.1", "localhost")}
     ssh_keys.write_known_hosts(machine.home / ".ssh/known_hosts", keys)
@@ -130,6 +135,7 @@ def test_each_unusable_machine_has_a_line(machine: Machine) -> None:
         two_servers(machine).is_up()
 
 
+@pytest.mark.programs("ssh")
 def test_changed_host_key_stops(machine: Machine) -> None:
     _, other = ssh_keys.ensure_key(machine.home / "other")
     replace(machine, host_key=other).accept()
@@ -137,6 +143,7 @@ def test_changed_host_key_stops(machine: Machine) -> None:
         machine.provider().running()
 
 
+@pytest.mark.programs("ssh")
 def test_password_of_sudo_reaches_only_sudo(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +163,7 @@ def test_password_of_sudo_reaches_only_sudo(
 
 
 @pytest.mark.parametrize("right", ["geheim ß", "geheim ß "])
+@pytest.mark.programs("ssh")
 def test_space_after_a_password_may_belong_to_it(machine: Machine, right: str) -> None:
     machine.accept()
     program(machine.home / "bin", "sudo", SUDO.replace("geheim ß", right))
@@ -166,6 +174,7 @@ def test_space_after_a_password_may_belong_to_it(machine: Machine, right: str) -
         assert node.run("true", sudo=True).ok
 
 
+@pytest.mark.programs("ssh")
 def test_wrong_password_of_sudo_is_tried_once(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -182,6 +191,7 @@ def use_another_key(machine: Machine) -> None:
     os.replace(machine.home / "stranger", machine.home / "login")  # noqa: PTH105
 
 
+@pytest.mark.programs("ssh")
 def test_password_is_used_if_no_key_is_accepted(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -196,6 +206,7 @@ def test_password_is_used_if_no_key_is_accepted(
     assert refused.problems["redis1"].endswith(": the password is refused")
 
 
+@pytest.mark.programs("ssh")
 def test_refused_login_is_a_problem_of_one_machine(machine: Machine) -> None:
     machine.accept()
     provider = machine.provider(user="nobody", password="env:NOT_SET")
@@ -206,6 +217,7 @@ def test_refused_login_is_a_problem_of_one_machine(machine: Machine) -> None:
         provider.is_up()
 
 
+@pytest.mark.programs("ssh")
 def test_missing_program_is_named_with_its_package(machine: Machine, monkeypatch) -> None:
     machine.accept()
     monkeypatch.setitem(ssh_login.REQUIRED_PROGRAMS, "absent-tar", "its-package")
@@ -217,6 +229,7 @@ def test_missing_program_is_named_with_its_package(machine: Machine, monkeypatch
     )
 
 
+@pytest.mark.programs("ssh")
 def test_passphrase_opens_the_key(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     machine.accept()
     monkeypatch.setenv("SECRET", "right one")
@@ -227,6 +240,7 @@ def test_passphrase_opens_the_key(machine: Machine, monkeypatch: pytest.MonkeyPa
     assert machine.provider(**settings).running() == {"redis1"}
 
 
+@pytest.mark.programs("ssh")
 def test_alias_and_jump_hosts_come_from_the_ssh_configuration(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -256,6 +270,7 @@ def test_inventory_without_addresses_is_refused() -> None:
         HostsProvider(inventory.load("default")).hosts()
 
 
+@pytest.mark.programs("ssh")
 def test_input_follows_the_password_of_sudo(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -268,6 +283,7 @@ def test_input_follows_the_password_of_sudo(
             node.feed(lambda _: (machine.home / "missing").read_bytes(), "cat", sudo=True)
 
 
+@pytest.mark.programs("ssh")
 def test_refused_password_is_not_sent_again(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:

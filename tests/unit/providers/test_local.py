@@ -26,7 +26,7 @@ OURS = f"127.7.{os.getpid() % 250}"
 @pytest.fixture
 def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Put a redis-server of version 8.0.2 first on PATH."""
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.defpath}")
     return program(tmp_path / "bin", "redis-server", "echo 'Redis server v=8.0.2 sha=0:0 bits=64'")
 
 

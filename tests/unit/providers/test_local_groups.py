@@ -35,7 +35,7 @@ def provider_with(**sentinels):
 @pytest.fixture
 def pids(own_state, tmp_path, monkeypatch):
     """Start the Sentinels of redis1 and redis2; return a function that lists what runs."""
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.defpath}")
     program(tmp_path / "bin", "redis-server", SERVER)
     provider = provider_with(redis1=(26379,), redis2=(26379,))
     provider.up(no_log)
@@ -84,7 +84,7 @@ def test_all_nodes_stop_if_one_cannot_restart_without_new_files(pids):
 
 def test_new_command_stays_pending_until_the_node_restarts(pids, tmp_path, monkeypatch):
     program(tmp_path / "newer", "redis-server", SERVER)
-    monkeypatch.setenv("PATH", f"{tmp_path / 'newer'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'newer'}:{os.defpath}")
     before, provider = pids(), provider_with(redis1=(26379,), redis2=(26379,))
     assert provider.pending_restarts() == Restarts(after=("redis1", "redis2"))
     provider.up(no_log)

@@ -99,6 +99,7 @@ def test_ssh_server_is_recognized_by_its_greeting(words: bytes, is_one: bool) ->
         assert ssh_keys.accepts_logins("127.0.0.1", port) is is_one
 
 
+@pytest.mark.programs("ssh")
 def test_port_without_a_listener_is_no_ssh_server() -> None:
     assert not ssh_keys.accepts_logins("127.0.0.1", 1)
     with pytest.raises(ProviderError, match=r"^127\.0\.0\.1:1 shows no SSH host key$"):

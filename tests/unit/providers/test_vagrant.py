@@ -1,6 +1,7 @@
 """The provider `vagrant`, with doubles of Vagrant and virsh on PATH."""
 
 import json
+import os
 import subprocess
 from dataclasses import replace
 from ipaddress import IPv4Network
@@ -93,7 +94,7 @@ class Host:
 @pytest.fixture
 def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
     machine_host = Host(tmp_path)
-    monkeypatch.setenv("PATH", f"{machine_host.programs}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{machine_host.programs}:{os.defpath}")
     monkeypatch.delenv(CHOICE_VARIABLE, raising=False)
     monkeypatch.setattr(vagrant, "FOLDER", tmp_path)
     monkeypatch.setattr(vagrant, "overlap", lambda *_: None)

@@ -1,5 +1,6 @@
 """Hypervisors, KVM and the description of machines."""
 
+import os
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
@@ -139,7 +140,7 @@ def kernel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     device.touch()
     kernel.touch()
     monkeypatch.setattr(vagrant_host, "DEVICE", device)
-    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
     return kernel
 
 

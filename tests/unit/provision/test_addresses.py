@@ -70,13 +70,13 @@ def test_all_roles_support_ipv6_addresses_and_host_names(
     assert not re.search(r"fd00:213::\d+:\d", text), "where does the address end?"
 
 
+@pytest.mark.programs("haproxy")
 def test_haproxy_accepts_ipv6_addresses(tmp_path: Path) -> None:
     file = tmp_path / "haproxy.cfg"
     file.write_text(role_files(tmp_path, "fd00:213::{}", "web1")[file.name])
     assert "bind [fd00:213::21]:6379\n" in file.read_text()
     assert "server redis1 [fd00:213::11]:6379 weight" in file.read_text()
-    if haproxy := tool.locate("haproxy"):
-        assert proc.run(str(haproxy), "-c", "-f", str(file), check=False).ok
+    assert proc.run(str(tool.locate("haproxy")), "-c", "-f", str(file), check=False).ok
 
 
 def test_servers_use_ipv6_addresses(environment: Environment) -> None:

@@ -15,7 +15,7 @@ from redis_ha.providers import docker_engine
 from redis_ha.providers.docker_engine import Engine
 from tests.runner import run, sessions
 from tests.runner.sessions import PULL_REQUEST, QUICK, Run, Session
-from tests.runner.summary import Outcome
+from tests.runner.summary import Outcome, nox_line
 
 LATER = {"tiers": [PULL_REQUEST]}
 ROWS = {
@@ -146,7 +146,8 @@ def test_a_session_without_its_program_is_skipped(calls, machine, capsys, missin
     machine.remove(missing)
     host.ci(Context())
     assert of_tiers(QUICK, PULL_REQUEST) - set(calls) == skipped
-    messages = capsys.readouterr().err
+    summary, messages = capsys.readouterr()
+    assert all(f"  {name}: the whole session" in summary for name in skipped)
     assert all(f"skipped: {name}" in messages for name in skipped)
 
 
@@ -190,3 +191,12 @@ def test_a_failure_is_recorded_with_the_options_of_its_tier(name, options, tmp_p
     run.run_session(name)
     expected = f"{name}: exit status 1; repeat with: .venv/bin/nox -s {name}{options}\n"
     assert (tmp_path / run.FAILURES).read_text() == expected
+
+
+@pytest.mark.parametrize(
+    ("output", "step"), [("nox > ruff check\nnox > mypy", "mypy"), (". [ 4%]\n. [ 8%]\n.", "8%")]
+)
+def test_a_running_session_shows_its_progress(output, step, tmp_path):
+    (tmp_path / "log").write_text(output)
+    title = nox_line("web(local)", "--night")
+    assert run._progress(title, tmp_path / "log") == f"web(local) ({step})"

@@ -1,6 +1,7 @@
 """The package of Redis Commander, built with a fake npm."""
 
 import json
+import os
 import tarfile
 from pathlib import Path
 
@@ -30,7 +31,7 @@ FOUND = {"qs": {"via": [ADVISORY]}, "express": {"via": ["qs"]}}
 def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Put a double of npm on PATH that installs a small tree; return its calls."""
     program(tmp_path / "bin", "npm", NPM)
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.defpath}")
     monkeypatch.setenv("CALLS", str(tmp_path / "calls"))
     monkeypatch.setenv("AUDIT", str(tmp_path / "audit"))
     monkeypatch.setattr(npm, "CACHE", tmp_path / "cache")
@@ -111,7 +112,7 @@ def test_cached_package_needs_no_npm(
     assert commander_provision.package_obstacle() is None
     monkeypatch.setenv("PATH", str(tmp_path / "nowhere"))
     assert "npm is not installed" in str(commander_provision.package_obstacle())
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.defpath}")
     ensure()
     monkeypatch.setenv("PATH", str(tmp_path / "nowhere"))
     assert commander_provision.package_obstacle() is None

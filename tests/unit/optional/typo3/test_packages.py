@@ -93,6 +93,7 @@ def test_composer_error_is_one_line(output: str, reason: str) -> None:
     assert composer.composer_cause(output) == reason
 
 
+@pytest.mark.programs("composer", "php")
 def test_repository_without_typo3_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -100,7 +101,7 @@ def test_repository_without_typo3_is_reported(
     monkeypatch.setenv(typo3_provision.REPOSITORY_VARIABLE, f"file://{tmp_path}")
     why = typo3_provision.packages_obstacle("13.4")
     assert why
-    assert "has no TYPO3 13.4" in why or "Composer is not installed" in why
+    assert "has no TYPO3 13.4" in why
 
 
 def test_local_package_list_has_a_file_url(tmp_path: Path) -> None:
