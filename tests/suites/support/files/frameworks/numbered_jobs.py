@@ -25,11 +25,16 @@ def record(name, number):
         file.write(f"{number}\n")
 
 
-task = app.task(name="record")(record)
+def run(number):
+    time.sleep(0.05)
+    record("runs", number)
+
+
+task = app.task(name="run")(run)
 queue = rq.Queue(environ["QUEUE"], connection=connection)
 ENQUEUE = {
-    "Celery": lambda number: task.delay("runs", number),
-    "RQ": lambda number: queue.enqueue("numbered_jobs.record", "runs", number),
+    "Celery": task.delay,
+    "RQ": lambda number: queue.enqueue("numbered_jobs.run", number),
 }
 
 if __name__ == "__main__":
@@ -39,4 +44,5 @@ if __name__ == "__main__":
         with suppress(redis.ConnectionError, OperationalError):
             ENQUEUE[sys.argv[1]](number)
             record("queued", number)
-        time.sleep(0.1)
+        if number % 5 == 0:  # in batches, so that a worker prefetches some
+            time.sleep(0.5)
