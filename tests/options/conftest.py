@@ -13,13 +13,12 @@ from redis_ha.backup import rdb
 from redis_ha.cli import program
 from redis_ha.cluster.reading import client
 from redis_ha.nodes import environment
-from redis_ha.providers import HOSTS
 from redis_ha.templates import PROJECT
 from tests.contract.inv import Result
 from tests.options.command_line import checked
 from tests.unit.conftest import ROUNDS
 from tests.unit.procedures import sets
-from tests.unit.procedures.conftest import addresses, empty  # noqa: F401 - fixtures
+from tests.unit.procedures.conftest import addresses, empty, in_production  # noqa: F401 - fixtures
 
 
 @pytest.fixture(autouse=True)
@@ -72,10 +71,9 @@ def fake(machines):
 
 
 @pytest.fixture
-def production(machines):
-    """A healthy fake set on production servers."""
-    machines.provider = HOSTS
-    return sets.with_users(machines)
+def production(in_production, fake):  # noqa: F811 - a fixture
+    """The fake set as production servers."""
+    return fake
 
 
 @pytest.fixture

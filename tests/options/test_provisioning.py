@@ -76,7 +76,7 @@ def test_tls_is_turned_on_although_a_client_is_connected(inv, fake, task):
 
 
 @covers("up provision --yes")
-def test_change_of_a_colleague_is_reverted(inv, fake, production, task, monkeypatch):
+def test_change_of_a_colleague_is_reverted(inv, production, fake, task, monkeypatch):
     inv("up")
     with monkeypatch.context() as colleague:
         colleague.setattr(state, "STATE", shutil.copytree(state.STATE, Path.cwd() / "colleague"))
