@@ -13,6 +13,7 @@ from redis_ha.cluster.changing import gate, wait
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging import spare
+from redis_ha.cluster.reading.client import Server
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node
@@ -23,6 +24,7 @@ from redis_ha.provision import stored_data, unmanaged
 from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
+from redis_ha.roles import redis
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -109,12 +111,18 @@ def _at_once(run: ScriptRun, stage: Stage, master: str) -> None:
 
     gate.at_once(environment, Intent.IN_PLACE, run.log, stops.values(), configure)
     if stage.waits:
-        servers = [server for node in nodes for server in Stop(node).servers]
+        servers = [server for task in stage.tasks for server in _awaited_servers(run, task)]
         wait.require(
             environment,
             lambda snapshot: all(spare.works(snapshot, server) for server in servers),
             f"{', '.join(stage.nodes)} in sync again",
         )
+
+
+def _awaited_servers(run: ScriptRun, task: Task) -> list[Server]:
+    """Return the servers of a task's node, except a Redis that gets its guard in a later stage."""
+    is_split = redis.ROLE in run.roles and REDIS not in task.processes
+    return Stop(run.environment.node(task.node), task.processes if is_split else None).servers
 
 
 def _stop_for_new_ports(run: ScriptRun, stage: Stage) -> None:

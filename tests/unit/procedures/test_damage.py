@@ -114,3 +114,13 @@ def test_interrupted_change_of_tls_starts_no_server_with_a_part_of_its_file(empt
     events = empty.events
     assert events.index("redis3 install redis.conf") < events.index("redis3 start redis")
     assert (empty.problems(), empty.keys()) == ([], [KEYS] * 3)
+
+
+def test_up_finishes_a_new_node_on_which_only_redis_has_started(empty):
+    PROCEDURES["removal"].prepare(empty)
+    empty.after("redis4 start redis", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        up(empty)
+    empty.sleep(10)
+    up(empty)
+    assert (empty.problems(), empty.keys()) == ([], [KEYS] * 3)
