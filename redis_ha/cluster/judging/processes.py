@@ -1,7 +1,7 @@
 """Processes on the nodes: their state and version, and why they cannot run, sync or write."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -53,6 +53,7 @@ class ProcessState:
     Args:
         detail: its port or other facts.
         error: the problem of a running process, None if it works.
+        query_error: why the node did not report its state.
     """
 
     node: str
@@ -61,6 +62,7 @@ class ProcessState:
     state: str
     detail: str
     error: str | None = None
+    query_error: str = field(default="", compare=False)
 
     @property
     def diagnosis(self) -> Diagnosis | None:
@@ -74,6 +76,8 @@ class ProcessState:
             return None
         word = "is not running" if self.state == STOPPED else "is in an unknown state"
         fix = f"`{CMD} provision.{self.role}` starts it"
+        if self.query_error:  # it may well be running
+            word, fix = f"{word}: {self.query_error}", "check the node, and repeat the command"
         return Diagnosis(f"{self.process} {word}", node=self.node, fix=fix, kind=Kind.PROCESS_DOWN)
 
     @property
@@ -85,6 +89,7 @@ class ProcessState:
         """Return its entry in the record of `status`."""
         record = asdict(self)
         record["problem"] = record.pop("error")
+        del record["query_error"]
         return record
 
 
@@ -101,9 +106,9 @@ def read_processes(
     def read(node: Node) -> list[ProcessState]:
         present = [role for role in others if node in environment.nodes_with(role)]
         names = [process.name for role in present for process in node.processes.of(role)]
-        states = _unit_states(node, names) if names else {}
+        states, error = _unit_states(node, names) if names else ({}, "")
         return [
-            state
+            replace(state, query_error=error)
             for role in present
             for state in _role_states(environment, node, role, states, snapshot)
         ]
@@ -140,12 +145,13 @@ def process_problems(states: Iterable[ProcessState]) -> list[str]:
     return [*map(str, diagnose(states))]
 
 
-def _unit_states(node: Node, units: Collection[str]) -> dict[str, str]:
+def _unit_states(node: Node, units: Collection[str]) -> tuple[dict[str, str], str]:
+    """Return the state of each unit, and the error if they are unknown."""
     try:
         active = node.units.active(*units)
-    except RedisHaError:
-        return dict.fromkeys(units, UNKNOWN)
-    return {unit: RUNNING if unit in active else STOPPED for unit in units}
+    except RedisHaError as error:
+        return dict.fromkeys(units, UNKNOWN), " ".join(error.diagnosis.problem.split())
+    return {unit: RUNNING if unit in active else STOPPED for unit in units}, ""
 
 
 def _role_states(

@@ -11,6 +11,7 @@ from redis_ha.backup import rdb
 from redis_ha.cluster.changing import gate
 from redis_ha.monitor import reading
 from redis_ha.providers import HOSTS
+from redis_ha.verdict import read as verdict
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
 
@@ -40,7 +41,8 @@ def empty(monkeypatch, own_state):
     """Three machines on which nothing is installed."""
     fake = FakeSet()
     monkeypatch.setattr(wait, "time", fake)
-    monkeypatch.setattr(concurrency, "ThreadPoolExecutor", InOrder)
+    for module in (concurrency, verdict):
+        monkeypatch.setattr(module, "ThreadPoolExecutor", InOrder)
     monkeypatch.setattr(rdb, "WORKSPACE", own_state)
     monkeypatch.setattr(gate, "_run", partial(fake.watch_gate, gate._run))
     monkeypatch.setattr(ports, "connect", lambda *_: ports.Reachability.OPEN)
