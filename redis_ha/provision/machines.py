@@ -136,9 +136,8 @@ def _examine(environment: Environment, node: Node) -> RedisHaError | None:
                 "--ports", ports, "--units", units, *_check_flags(environment, node)
             ).stdout
     except CommandFailed as error:
-        if error.status == LATE:  # its last line would not say what has timed out
-            return error
-        return CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
+        reason = CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
+        return error if error.status == LATE else reason  # that would not say what has timed out
     except Unwritable as error:  # drop its advice: `up` gives one for all machines
         return CheckFailed(error.diagnosis.problem, node=node.name)
     facts = [line.split(" ", 3) for line in output.splitlines()]

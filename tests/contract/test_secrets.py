@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from redis_ha.nodes.environment import opened
 from redis_ha.optional.web.role import VERSIONS
 from redis_ha.templates import PROJECT
 from redis_ha.tool import locate
@@ -49,12 +50,17 @@ def test_errors_mask_a_password_that_redis_quotes_from_its_file(inv: Inv) -> Non
     (line,) = (line for line in text.splitlines() if line.startswith("requirepass "))
     path.write_text(text.replace(line, f"{line} more"))
     try:
+        refused = inv("restart")
+        with opened(str(inv.inventory), inv.provider) as environment:
+            environment.node("redis3").units.kill("redis")
         result = inv("restart")
     finally:
         path.write_text(text)
         (inv.folder / "redis3/var/log/redis.log").write_text("")  # it has the password
         assert inv("up").status == 0
-    assert result.status == 2
+    assert (refused.status, result.status) == (2, 2)
+    assert "requirepass ********" in refused.error
+    assert "it was left running" in refused.error
     assert (
         "redis3: redis is not running; its log ends with: Reading the configuration file"
         in result.error
