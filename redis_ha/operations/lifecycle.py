@@ -99,8 +99,8 @@ def _reporting_changes(run: ScriptRun) -> Iterator[None]:
         yield
     except RedisHaError as error:
         lines = [f"  {change}" for change in run.changes.of_membership]
-        if is_installed and run.changes.nodes:
-            lines.append(f"  updated {', '.join(sorted({*run.changes.nodes}))}")
+        if is_installed and run.changes.updated:
+            lines.append(f"  updated {', '.join(sorted(run.changes.updated))}")
         if lines:
             error.details = [*error.details, audit.CHANGED, *lines, _still_running(run.environment)]
         raise

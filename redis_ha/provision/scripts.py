@@ -121,10 +121,12 @@ class Changes:
 
     Args:
         nodes: the node of each change. If the list has grown, an earlier snapshot is stale.
+        updated: the nodes that a step has changed, unlike a start that only served a check.
         of_membership: descriptions of what `up` has done to remove or rename nodes.
     """
 
     nodes: list[str] = field(default_factory=list)
+    updated: set[str] = field(default_factory=set)
     of_membership: list[str] = field(default_factory=list)
 
     def add(self, node: str) -> None:
@@ -191,6 +193,7 @@ class ScriptRun:
         """Pass a finished step on, and record it if it has changed its node."""
         if step.result == "changed":
             self.changes.add(step.node)
+            self.changes.updated.add(step.node)
         self.on_step(step)
 
     def read_files(self, node: Node, master: str) -> list[NodeFile]:
