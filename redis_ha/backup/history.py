@@ -3,6 +3,7 @@
 import math
 import re
 import time
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -22,7 +23,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.provision import stored_data
 from redis_ha.provision.files import DATA
-from redis_ha.text import last_line, printable, shorten
+from redis_ha.text import MIB, last_line, printable, shorten
 
 OFF = (
     "the history is off, so only the current append-only files are left, until Redis rewrites "
@@ -105,6 +106,8 @@ class Chain:
         uncertain: the periods in which its times may be wrong.
         selected: the deletions with the ids that were requested.
         damage: a description of each hole in its files, and of other damage.
+        size: the bytes of its files, including those that Redis still uses.
+        is_shortened: its node has deleted a part of the history early, for lack of space.
     """
 
     name: str
@@ -116,6 +119,8 @@ class Chain:
     node: str = ""
     selected: tuple[Deletion, ...] = ()
     damage: tuple[str, ...] = ()
+    size: int = 0
+    is_shortened: bool = False
 
     @property
     def warnings(self) -> list[str]:
@@ -255,6 +260,30 @@ def reach(chains: Iterable[Chain]) -> str:
         if until_s is None or int(since_s) < int(until_s)
     ]
     return f"the history reaches {', and '.join(periods)}" if periods else "the history is empty"
+
+
+def size_on_a_node(chains: Iterable[Chain]) -> int:
+    """Return the bytes of the history on the node that has the most."""
+    sizes: Counter[str] = Counter()
+    for chain in chains:
+        sizes[chain.node] += chain.size
+    return max(sizes.values(), default=0)
+
+
+def summary(chains: Sequence[Chain]) -> str:
+    """Describe the reach and the size."""
+    size_mib = math.ceil(size_on_a_node(chains) / MIB)
+    return reach(chains) + (f", and takes up to {size_mib:,} MiB on a node" if size_mib else "")
+
+
+def space_warnings(chains: Iterable[Chain]) -> list[str]:
+    """Return a warning if nodes keep less than `backup.history_hours` for lack of space."""
+    nodes = ", ".join(sorted({chain.node for chain in chains if chain.is_shortened}))
+    warning = (
+        f"a lack of disk space has shortened the history on {nodes}; enlarge the disk, lower "
+        "`backup.history_hours`, or move a busy cache to a named set without a history"
+    )
+    return [warning] if nodes else []
 
 
 def as_json(chains: Sequence[Chain]) -> dict[str, Any]:

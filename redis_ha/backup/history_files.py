@@ -30,7 +30,7 @@ from redis_ha.backup.history_reader import (
 )
 from redis_ha.backup.legacy_runs import RELEASE_0_5, RELEASE_0_6
 from redis_ha.guard import disk
-from redis_ha.guard.history import UNDO_FOLDER
+from redis_ha.guard.history import SHORTENED, UNDO_FOLDER
 from redis_ha.guard.mark import Mark
 
 BASE, COMMANDS = "rebuilt.base", "rebuilt.incr"
@@ -240,6 +240,7 @@ def describe(
         "since_s": files[min(files)].stat().st_mtime,
         "until_s": max(file.stat().st_mtime for file in files.values()),
         "is_current": is_current(files, manifest),
+        "size": sum(file.stat().st_size for file in files.values()),
         "deletions": [],
     }
     if now_s is None:
@@ -332,7 +333,12 @@ def list_chains(
     chains = {name: files_of(history, manifest, name) for name in names}
     if not (history.exists() or any(is_current(files, manifest) for files in chains.values())):
         chains[PRESENT] = present_files(manifest)
-    return [describe(name, files, manifest, now_s, ids) for name, files in chains.items() if files]
+    is_shortened = (history / SHORTENED).exists()
+    return [
+        {**describe(name, files, manifest, now_s, ids), "is_shortened": is_shortened}
+        for name, files in chains.items()
+        if files
+    ]
 
 
 def write_until(files: Files, at_s: float, folder: Path) -> int:

@@ -118,7 +118,8 @@ def show_status(current: EnvironmentStatus) -> None:
     for warning in (*warning_lines(warnings), *current.held):
         output.say(warning)
     if current.chains is not None:
-        output.say(history.reach(current.chains))
+        for line in (history.summary(current.chains), *history.space_warnings(current.chains)):
+            output.say(line)
     show_cluster(current.snapshot)
     if found.states:
         output.show(process_table(found.states))

@@ -22,6 +22,9 @@ FOLDER = "redis-ha-history"
 """The history's subdirectory in the data directory."""
 FREE_PERCENT = 10
 """Below this much free space, old history files are deleted."""
+SHORTENED = "shortened"
+"""An empty file in `FOLDER`. It exists while the history lacks writes that did not fit on the disk,
+and has the time of the last of them."""
 UNDO_FOLDER = "redis-ha-undo"
 """An undo's subdirectory in the data directory."""
 HELD_FREE_PERCENT = 5
@@ -107,17 +110,24 @@ class History:
         if not self._kept_s or settings["appendonly"] != "yes":
             shutil.rmtree(folder)
             return
+        marker = folder / SHORTENED
+        if marker.exists() and time.time() - marker.stat().st_mtime > self._kept_s:
+            marker.unlink()
         files = sorted(folder.glob("*/*"))
         newer = [index for index, file in enumerate(files) if index and file.suffix == ".base"]
         if not newer:
             return
         oldest = files[: newer[0]]
-        is_old = time.time() - max(file.stat().st_mtime for file in oldest) > self._kept_s
+        until_s = max(file.stat().st_mtime for file in oldest)
+        is_old = time.time() - until_s > self._kept_s
         if is_old or not _has_room(folder, files[: newer[-1]], files[newer[-1] :]):
             for file in oldest:
                 file.unlink()
             with suppress(OSError):  # its chain has more files
                 oldest[0].parent.rmdir()
+            if not is_old:
+                marker.touch()
+                os.utime(marker, (until_s, until_s))
 
 
 def link(files: dict[str, Path], chain: Path) -> None:

@@ -81,11 +81,21 @@ class EnvironmentStatus:
             "left": [warning.statement for warning in warnings if warning.kind == Kind.LEFT],
             "changed": [warning.statement for warning in warnings if warning.kind == Kind.CHANGED],
             "differences": [str(warning) for warning in warnings if warning.kind in DIFFERENCES],
-            "warnings": [str(warning) for warning in warnings if warning.kind not in own_field],
+            "warnings": [
+                *(str(warning) for warning in warnings if warning.kind not in own_field),
+                *history.space_warnings(self.chains or ()),
+            ],
             "held": [*self.held],
             "replaced": [asdict(data) for data in found.replaced],
-            **({} if self.chains is None else {"history": history.reach_as_json(self.chains)}),
+            **({} if self.chains is None else _history_json(self.chains)),
         }
+
+
+def _history_json(chains: Sequence[history.Chain]) -> dict[str, Any]:
+    return {
+        "history": history.reach_as_json(chains),
+        "history_bytes": history.size_on_a_node(chains),
+    }
 
 
 def _server_json(state: RedisState | SentinelState, fields: Sequence[str]) -> dict[str, Any]:

@@ -150,6 +150,22 @@ def test_the_history_takes_less_than_the_free_space(data, monkeypatch):
     assert data.chains[0]["since_s"] == 200
 
 
+@pytest.mark.parametrize(("age_s", "free", "count"), [(0, 50, 0), (4000, 9, 0), (3000, 9, 1)])
+def test_lack_of_space_is_reported_while_writes_are_missing(data, monkeypatch, age_s, free, count):
+    def warnings():
+        data.kept.prune(data.settings)
+        return history.space_warnings(history.Chain(**one, node="redis1") for one in data.chains)
+
+    os.utime(data.manifest.with_name("i1"), (0, time.time() - age_s))
+    data.rewrite()
+    data.look()
+    monkeypatch.setattr(disk, "free_percent", lambda _: free)
+    assert len(warnings()) == len(warnings()) == count
+    later_s = time.time() + 700
+    monkeypatch.setattr(time, "time", lambda: later_s)
+    assert warnings() == []
+
+
 def test_without_hours_there_is_no_history(data):
     data.kept = History(0)
     data.kept.prune(data.settings)
