@@ -30,9 +30,9 @@ function install(string $core, string $packages): array
         'minimum-stability' => 'dev',
     ];
     file_put_contents("{$folder}/composer.json", json_encode($project, JSON_PRETTY_PRINT));
-    passthru('composer update --quiet --no-interaction --working-dir ' . escapeshellarg($folder), $status);
+    exec('composer update --no-interaction --working-dir ' . escapeshellarg($folder) . ' 2>&1', $output, $status);
     if ($status !== 0) {
-        fwrite(STDERR, "Composer cannot install the packages: see its message above\n");
+        fwrite(STDERR, "Composer cannot install the packages:\n" . implode("\n", $output) . "\n");
         exit(2);
     }
 
