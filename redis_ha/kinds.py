@@ -201,6 +201,11 @@ class Kind(StrEnum):
         "a data disk is 95 % full, or too full for a rewrite or a full sync",
     )
     LOW_MEMORY = "low_memory", WARNING, "keys that cannot be evicted are close to `maxmemory`"
+    EVICTS_PRECIOUS = (
+        "evicts_precious",
+        WARNING,
+        "a nearly full set would evict the keys of a precious database first",
+    )
     MANY_CLIENTS = "many_clients", WARNING, "a Redis or a Sentinel has reached 80 % of `maxclients`"
     UNDO_FILES = "undo_files", WARNING, "a node keeps append-only files for an unfinished undo"
     CERTIFICATE_ENDS = "certificate_ends", WARNING, "a certificate or the CA expires within 30 days"

@@ -58,12 +58,15 @@ groups:
           description: Its append-only files are missing or incomplete. Do not stop it by hand. `redis-ha up --inventory {{ $labels.set }}` rewrites them from memory.
 
       - alert: RedisHaPreciousKeysLost
-        # Redis counts flushes of all databases together. So the keys tell which one it was.
+        # Redis counts flushes of all databases together. So the keys must drop in the same scrape.
         expr: >-
           redis_ha_precious_keys < max_over_time(redis_ha_precious_keys[5m]) / 2
           and (
             max_over_time(redis_ha_precious_keys[5m]) >= 1000
-            or redis_ha_precious_keys and on (instance, set) increase(redis_ha_flushes_total[5m]) > 0
+            or count_over_time((
+              -idelta(redis_ha_precious_keys[3m]) > redis_ha_precious_keys
+              and on (instance, set) idelta(redis_ha_flushes_total[3m]) > 0
+            )[5m:1s])
           )
         labels:
           severity: critical
@@ -180,6 +183,16 @@ groups:
         annotations:
           summary: "{{ $labels.set }}: keys that cannot be evicted are close to maxmemory"
           description: At the limit Redis evicts all other keys, and then rejects writes. `redis-ha memory --inventory {{ $labels.set }}` shows what fills the memory.
+
+      - alert: RedisHaEvictsPrecious
+        # The warning pauses whenever all of these keys have been evicted.
+        expr: max_over_time(redis_ha_warning{kind="evicts_precious"}[15m])
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.set }} is nearly full, and evicts the keys of a precious database first"
+          description: They expire sooner than those of a larger database. `redis-ha memory --inventory {{ $labels.set }}` shows the lifetimes.
 
       - alert: RedisHaMaintenanceOverdue
         expr: redis_ha_warning{kind="maintenance_overdue"}

@@ -84,7 +84,7 @@ def serve(
 
     if once:
         if sources["precious"] and not textfile:
-            note("warning: --precious has no effect with --once: a single check cannot see a flush")
+            note("warning: --precious has no effect on flushes: a single check cannot see them")
         if status := _check(options, sources, textfile):
             raise Exit(code=status)
         return

@@ -7,6 +7,7 @@ from redis_ha.cluster.judging.existing import BY_HAND, ExistingSet
 from redis_ha.cluster.reading import acl
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.doctor import hooks, loading, rules, server_rules
+from redis_ha.doctor.eviction import contents_of
 from redis_ha.doctor.settings import (
     Config,
     RedisSettings,
@@ -48,7 +49,9 @@ def examine_settings(environment: ExistingSet, snapshot: Snapshot) -> list[Findi
     servers = [node for node in snapshot.nodes if node.info]
     read = _by_config if all(node.settings for node in servers) else _by_info
     sentinels = tuple(_sentinel(sentinel) for sentinel in snapshot.sentinels if not sentinel.error)
-    settings = Settings(environment.topology, tuple(map(read, servers)), sentinels)
+    settings = Settings(
+        environment.topology, tuple(map(read, servers)), sentinels, contents_of(snapshot)
+    )
     unfit: list[hooks.Rule] = [rules.retry_budget]  # it needs an inventory
     if not all(node.settings for node in snapshot.nodes):
         unfit.append(rules.enough_replicas)

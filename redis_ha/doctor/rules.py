@@ -351,6 +351,7 @@ RULES: tuple[Rule, ...] = (
     server_rules.client_options,
     server_rules.redis_settings,
     server_rules.passwords,
+    server_rules.readable_passwords,
     server_rules.different_between_nodes,
 )
 

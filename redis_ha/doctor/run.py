@@ -20,6 +20,7 @@ from redis_ha.doctor import (
     server_rules,
     sizing,
 )
+from redis_ha.doctor.eviction import contents_of
 from redis_ha.doctor.settings import ConfigTexts, read_settings
 from redis_ha.errors import RedisHaError
 from redis_ha.finding import Finding, Requirement, Severity
@@ -200,7 +201,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
     topology = environment.topology
 
     def check_files(texts: ConfigTexts) -> list[Finding]:
-        settings = read_settings(topology, texts)
+        settings = replace(read_settings(topology, texts), contents=contents_of(snapshot))
         notes = rules.short_outages(settings) if environment.choice.name == "hosts" else ()
         return [*rules.check_settings(settings), *rules.guarantee(settings), *notes]
 

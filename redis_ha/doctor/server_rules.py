@@ -14,7 +14,9 @@ from redis_ha.doctor import hello_channel, sizing
 from redis_ha.doctor.eviction import policy_findings
 from redis_ha.doctor.settings import ProcessSettings, RedisSettings, Settings, check_each
 from redis_ha.finding import Finding, Severity
+from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import Client
+from redis_ha.places import CMD
 from redis_ha.roles import TYPO3
 from redis_ha.text import MIB
 
@@ -26,6 +28,19 @@ def passwords(settings: Settings) -> Iterator[Finding]:
     if any(redis.has_password for redis in settings.redis):
         yield from check_each(settings.redis, _missing_master_password)
         yield from check_each(settings.sentinels, _missing_master_password)
+
+
+def readable_passwords(settings: Settings) -> Iterator[Finding]:
+    """Check that no application may run CONFIG GET. Redis cannot limit it to some settings."""
+    access = settings.topology.table(Access)
+    why = "it reveals `masterauth`, the password of the user `replica`, which can copy all data"
+    if access.default:
+        why += ", and `requirepass`, that of the user `default`, which can change every key"
+    better = f"remove it from the user's `commands`, then `{CMD} up` and `{CMD} secrets.rotate`"
+    for user in access.applications:
+        if {"config", "config|get"} & {*user.commands}:
+            setting = f"user {user.name} (commands)"
+            yield Finding(setting, Severity.RISKY, "may run CONFIG GET", better, why)
 
 
 def _missing_password(process: ProcessSettings) -> Iterator[Finding]:
@@ -91,17 +106,19 @@ RESTARTED_MASTER = {
 
 def redis_settings(settings: Settings) -> Iterator[Finding]:
     """Check the memory, the persistence and the write protection of each Redis."""
-    has_site = bool(settings.topology.nodes_with(TYPO3))
-    yield from check_each(settings.redis, partial(_memory_findings, has_site=has_site))
+    yield from check_each(settings.redis, partial(_memory_findings, settings))
     yield from check_each(settings.redis, _data_findings)
 
 
-def _memory_findings(redis: RedisSettings, *, has_site: bool) -> Iterator[Finding]:
+def _memory_findings(settings: Settings, redis: RedisSettings) -> Iterator[Finding]:
     """Check that memory has a limit, and that eviction spares sessions and tag sets."""
     if not redis.maxmemory:
         why = "Redis grows until the kernel kills it"
         yield Finding("maxmemory", Severity.RISKY, "no limit", "256mb", why, kind="no_limit")
-    yield from policy_findings(redis.policy, redis.maxmemory, has_caches=has_site or None)
+    has_site = bool(settings.topology.nodes_with(TYPO3))
+    yield from policy_findings(
+        redis.policy, redis.maxmemory, has_caches=has_site or None, contents=settings.contents
+    )
 
 
 def _data_findings(redis: RedisSettings) -> Iterator[Finding]:
@@ -251,7 +268,7 @@ def memory_use(node: RedisState) -> Iterator[Finding]:
             "maxmemory",
             Severity.RISKY,
             f"{used / MIB:.1f} of {limit / MIB:.1f} MiB in use on {node.name}",
-            "more memory, or keys that expire",
+            f"more memory; {redis_replies.room_for_cache(info)}",
             f"{info.get('maxmemory_policy')} can evict only about {evictable / MIB:.1f} MiB: Redis "
             "will soon refuse writes (OOM)",
         )

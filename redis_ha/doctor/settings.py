@@ -1,12 +1,13 @@
 """Settings of Redis and Sentinel, read from configuration files."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from ipaddress import ip_address
 from typing import TypeVar
 
 from redis_ha.cluster.reading.config_file import DEFAULT_USER, Key, Values, parse_config
+from redis_ha.doctor.eviction import Contents
 from redis_ha.finding import Finding
 from redis_ha.inventory import Inventory
 from redis_ha.roles.redis import NAME as REDIS
@@ -85,11 +86,13 @@ class Settings:
     Args:
         topology: the inventory.
         sentinels: the Sentinels that monitor this environment's master.
+        contents: what the master holds, if it runs.
     """
 
     topology: Inventory
     redis: tuple[RedisSettings, ...]
     sentinels: tuple[SentinelSettings, ...]
+    contents: Contents = field(default_factory=Contents)
 
     @property
     def min_replicas(self) -> int:

@@ -8,9 +8,14 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase, translate
 
 CACHE, SESSIONS, LOCKS = "cache", "sessions", "locks"
+OWN = "own"
+"""The use of keys that redis-ha and its extension keep for themselves."""
 ENTRIES, BY_ENTRY, BY_TAG = "entries", "tags by entry", "entries by tag"
+BACKEND, FRONTEND = "backend", "frontend"
 GENERATION = r"(?:[0-9a-f]{8}\.){0,3}"
 """What the extension `redis_sentinel` puts between the prefix and the name of a key."""
+USER_PREFIX = r"[\w.-]+:?"
+"""What `connect php-sessions` puts before the names for a user with a key pattern."""
 SITE_HMAC = re.compile(r"[0-9a-f]{8}_")
 """The prefix that the extension's printed settings give to all caches of a site."""
 
@@ -24,7 +29,7 @@ class KeyPattern:
         kind: the kind of key in tables.
         pattern: a regular expression for the beginning of names. Its group is the prefix that an
             application has for all its keys.
-        use: `CACHE`, `SESSIONS` or `LOCKS`, for rules; otherwise empty.
+        use: `CACHE`, `SESSIONS`, `LOCKS` or `OWN`, for rules; otherwise empty.
         is_index: a few of these keys may be larger than all others together.
     """
 
@@ -39,15 +44,17 @@ KEY_PATTERNS = (
     KeyPattern("TYPO3 cache", ENTRIES, rf"(.*?){GENERATION}identData:", CACHE),
     KeyPattern("TYPO3 cache", BY_ENTRY, rf"(.*?){GENERATION}identTags:", CACHE),
     KeyPattern("TYPO3 cache", BY_TAG, rf"(.*?){GENERATION}tagIdents:", CACHE, is_index=True),
-    KeyPattern("TYPO3 sessions", "backend", r"(.*?)typo3_ses_BE_", SESSIONS),
-    KeyPattern("TYPO3 sessions", "frontend", r"(.*?)typo3_ses_FE_", SESSIONS),
+    KeyPattern("TYPO3 sessions", BACKEND, r"(.*?)typo3_ses_BE_", SESSIONS),
+    KeyPattern("TYPO3 sessions", FRONTEND, r"(.*?)typo3_ses_FE_", SESSIONS),
     KeyPattern("locks", "php-redis", r"()PHPREDIS_SESSION:.*_LOCK$", LOCKS),
     KeyPattern("PHP sessions", "php-redis", r"()PHPREDIS_SESSION:", SESSIONS),
-    KeyPattern("locks", "redis-ha", r"()session-lock:", LOCKS),
+    KeyPattern("locks", "redis-ha", rf"({USER_PREFIX})?session-lock:", LOCKS),
     KeyPattern("PHP sessions", "redis-ha", r"()session:", SESSIONS),
+    KeyPattern("PHP sessions", "redis-ha", rf"({USER_PREFIX})session:[\w,-]{{22,}}$", SESSIONS),
     KeyPattern("locks", "distributed-locks", r"()[0-9a-f]{40}:lock:(?:name|mutex):", LOCKS),
     KeyPattern("locks", "redis_sentinel", r"()lock:[0-9a-f]{40}(?::sites|:free)?$", LOCKS),
-    KeyPattern("redis-ha", "writes of drills", r"()redis-ha:"),
+    KeyPattern("redis-ha", "writes of drills", r"()redis-ha:", OWN),
+    KeyPattern("redis_sentinel", "records", r"().*redis-sentinel:", OWN),
     KeyPattern("redis-benchmark", "", r"()key:(?:__rand_int__|\d{12}$)|(?:my|counter:)[a-z]+$"),
 )
 """The first match applies."""

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from redis_ha.cluster.reading import redis_replies
+from redis_ha.doctor.eviction import serves_queue
 from redis_ha.memory.scan import Key, PurposeMemory
 from redis_ha.providers import EXISTING
 from redis_ha.text import MIB
@@ -35,6 +36,7 @@ class ServerMemory:
         evicted: number of keys since the start.
         scripts: functions, and the texts of `script_count` cached scripts.
         clients: the buffers of clients.
+        serves_queue: it has run the commands of a queue.
     """
 
     node: str
@@ -54,6 +56,7 @@ class ServerMemory:
     scripts: int = 0
     script_count: int = 0
     clients: int = 0
+    serves_queue: bool = False
 
     @property
     def excess_scripts(self) -> int:
@@ -90,6 +93,7 @@ def server_memory(node: str, info: Mapping[str, Any], free: int | None = None) -
         scripts=number("used_memory_scripts"),
         script_count=number("number_of_cached_scripts"),
         clients=number("mem_clients_normal"),
+        serves_queue=serves_queue(info),
     )
 
 

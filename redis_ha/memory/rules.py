@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from typing import Any
 
-from redis_ha.doctor.eviction import policy_findings
+from redis_ha.doctor.eviction import FILLING_SHARE, NAMED_SET, Contents, policy_findings
 from redis_ha.finding import Finding, Severity
-from redis_ha.memory.key_patterns import BY_ENTRY, CACHE, ENTRIES, SESSIONS
+from redis_ha.memory.key_patterns import BACKEND, BY_ENTRY, CACHE, ENTRIES, FRONTEND, SESSIONS
 from redis_ha.memory.model import NOT_KEYS, Memory, memory_verdict, mib, recommend, with_unit
 from redis_ha.memory.scan import PurposeMemory
 from redis_ha.places import CMD
@@ -22,6 +22,11 @@ ORPHANS = 0.05
 FEW = 100
 UNSEEN = 0.1
 """A note appears if estimates miss this share of all data."""
+LARGE = 0.1
+"""Keys are a large group from this share of `maxmemory`."""
+QUEUE_TYPES = ("list", "stream")
+BARE_HASH = "*"
+"""The purpose of keys whose name is only a hash, like the few sessions of TYPO3's Install Tool."""
 
 
 def check_memory(memory: Memory) -> list[Finding]:
@@ -43,6 +48,43 @@ def _limit_finding(memory: Memory) -> Iterator[Finding]:
     elif better.maxmemory > most:
         now = f"{mib(limits.counted)} of {mib(most)} in use"
         yield Finding("maxmemory", Severity.RISKY, now, with_unit(better.maxmemory), better.why)
+
+
+def _lifetime_finding(memory: Memory) -> Iterator[Finding]:
+    """Name the ways out if unknown keys without a TTL fill the set. They may be a cache, or not."""
+    server = memory.server
+    unknown = [purpose for purpose in memory.purposes if not purpose.use]
+    size = sum(purpose.without_ttl_bytes for purpose in unknown)
+    is_filling = 0 < FILLING_SHARE * server.maxmemory <= memory.fixed
+    if server.policy.startswith("allkeys") or not is_filling or size < LARGE * server.maxmemory:
+        return
+    largest = max(unknown, key=lambda purpose: purpose.without_ttl_bytes)
+    lifetime = "a lifetime with volatile-ttl" if server.policy == "noeviction" else "a lifetime"
+    ways, risk = f"{lifetime}, or allkeys-lru", "allkeys-lru evicts any idle key, also sessions"
+    if _has_keys_to_keep(memory):
+        ways = NAMED_SET if server.policy == "noeviction" else f"a lifetime, or {NAMED_SET}"
+        risk = "the policy covers the whole set, which also has TYPO3's keys or a queue"
+    yield Finding(
+        "keys without a TTL",
+        Severity.RISKY,
+        f"{mib(size)}, above all {_label(largest)}",
+        f"for a cache: {ways}; for data that must stay: more memory",
+        "writes fail when they fill the memory, and a cache fills any limit; with a lifetime, "
+        f"sessions that expire sooner are evicted first; {risk}",
+    )
+
+
+def _has_keys_to_keep(memory: Memory) -> bool:
+    """Return True if the set has TYPO3's keys or a queue."""
+    has_typo3 = any(
+        purpose.use == CACHE or purpose.kind in (BACKEND, FRONTEND) for purpose in memory.purposes
+    )
+    has_backlog = any(key.kind in QUEUE_TYPES for key in memory.largest)
+    return has_typo3 or has_backlog or memory.server.serves_queue
+
+
+def _label(purpose: PurposeMemory) -> str:
+    return f"{purpose.name} in database {purpose.database}"
 
 
 def _not_keys_findings(memory: Memory) -> Iterator[Finding]:
@@ -113,9 +155,9 @@ def _keys_for(memory: Memory, kind: str) -> dict[tuple[int, str], int]:
 
 
 def _session_finding(memory: Memory) -> Iterator[Finding]:
-    """Check that Redis evicts cache entries before sessions."""
+    """Check that Redis evicts cache entries, and other large groups, before sessions."""
     policy, sessions_s = memory.server.policy, _ttl_s(memory, SESSIONS)
-    caches_s = _ttl_s(memory, CACHE)
+    caches_s = _ttl_s(memory, CACHE, share=0.1)  # a tiny cache is gone at once
     better = "volatile-ttl, and sessions that expire later than cache entries or never"
     evicts_sessions = Finding(
         "maxmemory-policy", Severity.RISKY, policy, better, "Redis evicts sessions"
@@ -127,24 +169,46 @@ def _session_finding(memory: Memory) -> Iterator[Finding]:
         yield Finding("sessions", Severity.RISKY, now, better, why)
     elif policy.startswith("volatile") and policy != "volatile-ttl" and sessions_s is not None:
         yield evicts_sessions
+    elif policy == "volatile-ttl" and sessions_s is not None:
+        yield from _outlived_sessions(memory, sessions_s)
+
+
+def _outlived_sessions(memory: Memory, sessions_s: float) -> Iterator[Finding]:
+    """Check the keys that are not TYPO3's. They count together: a cache may use many names."""
+
+    def outliving_bytes(purpose: PurposeMemory) -> int:
+        expires_later = (purpose.ttl_median_s or 0) > sessions_s
+        return purpose.bytes if expires_later else purpose.without_ttl_bytes
+
+    unknown = [purpose for purpose in memory.purposes if not purpose.use]
+    size = sum(map(outliving_bytes, unknown))
+    if 0 < LARGE * memory.server.maxmemory <= size:
+        yield Finding(
+            "sessions",
+            Severity.RISKY,
+            f"they live for {sessions_s / 3600:.1f} h (median); {mib(size)} of other keys live "
+            f"longer, above all {_label(max(unknown, key=outliving_bytes))}",
+            f"sessions that expire later than those keys, or {NAMED_SET} for those",
+            "a full Redis first evicts the keys that expire soonest, which logs users out",
+        )
 
 
 def _policy_finding(memory: Memory) -> Iterator[Finding]:
     """Check the policy. Only TYPO3's caches are recognizable, and they need their tag sets."""
     server, has_caches = memory.server, bool(_total_size(memory, CACHE))
-    yield from policy_findings(server.policy, server.maxmemory, has_caches=has_caches or None)
+    is_filled = memory.without_ttl_size >= FILLING_SHARE * (server.maxmemory - memory.overhead)
+    contents = Contents(is_filled, _has_keys_to_keep(memory))
+    yield from policy_findings(
+        server.policy, server.maxmemory, has_caches=has_caches or None, contents=contents
+    )
 
 
 def _shared_finding(memory: Memory) -> Iterator[Finding]:
-    """Check that no cache without a prefix shares a database with sessions: it uses FLUSHDB."""
-    flushed = {
-        purpose.database
-        for purpose in memory.purposes
-        if purpose.use == CACHE and not purpose.prefix
-    }
-    for database in sorted(flushed):
-        uses = {purpose.use for purpose in memory.purposes if purpose.database == database}
-        if SESSIONS in uses:
+    """Check that sessions have their own database. TYPO3 uses FLUSHDB unless it has a prefix."""
+    databases = {purpose.database for purpose in memory.purposes if purpose.use == SESSIONS}
+    for database in sorted(databases):
+        purposes = [purpose for purpose in memory.purposes if purpose.database == database]
+        if any(purpose.use == CACHE and not purpose.prefix for purpose in purposes):
             yield Finding(
                 f"database {database}",
                 Severity.WRONG,
@@ -152,6 +216,18 @@ def _shared_finding(memory: Memory) -> Iterator[Finding]:
                 "a database for each",
                 "a flush of the cache empties the whole database and logs all users out",
             )
+        elif other := next(filter(_is_of_another_application, purposes), None):
+            yield Finding(
+                f"database {database}",
+                Severity.RISKY,
+                f"has sessions and other keys, such as {other.name}",
+                "another database for the other keys",
+                "many applications clear their cache with FLUSHDB, which would log all users out",
+            )
+
+
+def _is_of_another_application(purpose: PurposeMemory) -> bool:
+    return not purpose.use and (purpose.name != BARE_HASH or purpose.keys > FEW)
 
 
 def _estimate_finding(memory: Memory) -> Iterator[Finding]:
@@ -166,9 +242,15 @@ def _estimate_finding(memory: Memory) -> Iterator[Finding]:
         )
 
 
-def _ttl_s(memory: Memory, use: str) -> float | None:
-    """Return the shortest median of all purposes with this use; None if no key expires."""
-    medians_s = [purpose.ttl_median_s for purpose in memory.purposes if purpose.use == use]
+def _ttl_s(memory: Memory, use: str, share: float = 0) -> float | None:
+    """Return the shortest median of the purposes with this use; None if no key expires.
+
+    Args:
+        share: leave out purposes below this share of their average size.
+    """
+    expiring = [one for one in memory.purposes if one.use == use and one.ttl_median_s is not None]
+    least = share * sum(purpose.bytes for purpose in expiring) / max(len(expiring), 1)
+    medians_s = [purpose.ttl_median_s for purpose in expiring if purpose.bytes >= least]
     return min((median_s for median_s in medians_s if median_s is not None), default=None)
 
 
@@ -179,6 +261,7 @@ def _total_size(memory: Memory, use: str) -> int:
 MEMORY_RULES: tuple[Callable[[Memory], Iterator[Finding]], ...] = (
     _not_keys_findings,
     _limit_finding,
+    _lifetime_finding,
     _policy_finding,
     _session_finding,
     _shared_finding,

@@ -5,9 +5,12 @@ Prometheus finds these with range queries. The limits here are those of its rule
 
 from collections import defaultdict, deque
 from collections.abc import Iterator
+from typing import Any
 
+from redis_ha.cluster.judging.memory import eviction_warnings
 from redis_ha.cluster.state import RedisState
 from redis_ha.errors import Diagnosis
+from redis_ha.guard.storage import Info
 from redis_ha.kinds import Kind
 from redis_ha.monitor.changes import FAILOVER, MasterChanges, calls
 from redis_ha.monitor.reading import Reading
@@ -51,10 +54,15 @@ class Trends:
         self._restarts: dict[str, Window] = defaultdict(lambda: Window(RESTART_WINDOW_S))
         self._keys: dict[int, Window] = defaultdict(lambda: Window(KEY_WINDOW_S))
         self._flushes: dict[str, int] = {}
+        self._evicted: dict[str, Window] = defaultdict(lambda: Window(KEY_WINDOW_S))
+        self._precious_entries: dict[str, Any] = {}
+        self._eviction_warnings: list[Diagnosis] = []
 
     def observe(self, reading: Reading) -> list[Diagnosis]:
         """Take the next reading, and return the events since the previous one."""
         self._count_restarts(reading.verdict)
+        for master in reading.verdict.snapshot.masters:
+            self._check_eviction_order(master.info, reading.settings.precious)
         return [*self._failover(reading.verdict), *self._lost_keys(reading)]
 
     def symptoms(self) -> Iterator[Symptom]:
@@ -69,6 +77,14 @@ class Trends:
             if sum(restarts.values()) >= limit:
                 finding = Diagnosis("keeps restarting", name, fix=f"`{CMD} logs.{role}` shows why")
                 yield Symptom(rules()["RedisHaRestarting"], finding)
+        for finding in self._eviction_warnings:
+            yield Symptom(rules()["RedisHaEvictsPrecious"], finding)
+
+    def _check_eviction_order(self, info: Info, precious: tuple[int, ...]) -> None:
+        """Judge an empty database by the keys that it last had: they may all have been evicted."""
+        names = {f"db{number}" for number in precious} & info.keys()
+        self._precious_entries |= {name: info[name] for name in names}
+        self._eviction_warnings = [*eviction_warnings({**info, **self._precious_entries}, precious)]
 
     def _count_restarts(self, verdict: Verdict) -> None:
         is_planned = any(warning.kind == Kind.MAINTENANCE for warning in verdict.warnings)
@@ -91,15 +107,32 @@ class Trends:
         if not snapshot.master or (info := snapshot.masters[0].info).get("loading"):
             return
         has_flushed = self._has_flushed(snapshot.nodes, snapshot.master)
+        evicted = self._recent_evictions(snapshot.masters[0])
         for number in reading.settings.precious:
+            earlier = self._keys[number].values() or [0]
             self._keys[number].add(keys := info.get(f"db{number}", {}).get("keys", 0))
-            most = max(self._keys[number].values())
-            if keys < most / 2 and (has_flushed or most >= MANY_KEYS):
-                del self._keys[number]
+            # Redis counts the flushes of all databases together, so the keys must go with one.
+            is_flushed, most = has_flushed and keys < earlier[-1] / 2, max(earlier)
+            if not (is_flushed or (keys < most / 2 and most >= MANY_KEYS)):
+                continue
+            del self._keys[number]
+            if not is_flushed and evicted >= most - keys:
+                yield Diagnosis(
+                    f"database {number} has lost {most - keys:,} of its {most:,} keys while Redis "
+                    f"evicted {evicted:,} keys",
+                    fix=f"`{CMD} memory` shows what fills the set, and `{CMD} history` whether a "
+                    "client deleted them instead",
+                )
+            else:
                 yield Diagnosis(
                     f"database {number} has lost {most - keys:,} of its {most:,} keys",
                     fix=f"`{CMD} history` lists flushes, and `{CMD} restore` brings the keys back",
                 )
+
+    def _recent_evictions(self, master: RedisState) -> int:
+        counts = self._evicted[master.name]
+        counts.add(count := int(master.info.get("evicted_keys", 0)))
+        return count - min(counts.values())
 
     def _has_flushed(self, nodes: tuple[RedisState, ...], master: str) -> bool:
         """Return True if the master has flushed any database since the previous reading."""

@@ -26,6 +26,7 @@ from redis_ha.cluster.judging.handover_obstacles import read_obstacles
 from redis_ha.cluster.reading import certificates, client, query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis
+from redis_ha.inventory.model import Monitor
 from redis_ha.kinds import Kind
 from redis_ha.nodes import release, unfinished_move
 from redis_ha.nodes.environment import Environment
@@ -118,7 +119,7 @@ def _judge(
     findings = [*diagnose(snapshot), *health.warnings(snapshot), *certificates.warnings(served)]
     findings += certificates.ca_warnings(environment, served)
     findings += old_votes.warnings(snapshot)
-    findings += memory.warnings(snapshot)
+    findings += memory.warnings(snapshot, environment.topology.table(Monitor).precious)
     findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
     verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
     return _without_guesses(verdict)

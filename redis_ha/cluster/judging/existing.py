@@ -430,7 +430,7 @@ BY_HAND = {
     Kind.UNTRUSTED: "check --ca, --cert and --key",
     Kind.VERSION_DIFFERS: "the same version on all nodes",
     Kind.FEW_REPLICAS: "start the missing replicas",
-    Kind.MEMORY: "raise `maxmemory` or delete keys",
+    Kind.MEMORY: "raise `maxmemory` or delete keys; `memory` with the same options has other ways",
     Kind.NETWORK: "check the network and firewalls",
     Kind.REPLICA_LOGIN: (
         "set `masteruser` and `masterauth` on that server to a user that may run PSYNC"

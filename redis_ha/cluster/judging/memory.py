@@ -1,16 +1,18 @@
-"""Warn before the keys that Redis cannot evict have filled `maxmemory`.
+"""Warn before a full master rejects writes, or evicts precious keys.
 
 INFO counts the keys with and without a TTL, but has only the size of all of them together. So under
-a `volatile` policy this is an estimate. It errs on the low side, because a full cache is normal.
+a `volatile` policy, sizes are estimates. They err on the low side: a full cache is normal.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from redis_ha.cluster.reading.redis_replies import (
     evictable,
     key_count,
+    keyspace,
     memory_counted,
     memory_error,
+    room_for_cache,
 )
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis
@@ -27,21 +29,58 @@ LARGEST_AVERAGE = MIB
 """The limit of the assumed size of a key with a TTL. A few sessions must not hide a large queue."""
 OVERHEAD = ("used_memory_startup", "mem_replication_backlog", "mem_clients_normal")
 """The fields of INFO for memory that is not available to keys."""
+CUSHION = 0.25
+"""Precious keys are safe while the keys that go before them are this share of those that go later.
+TYPO3, for example, keeps pages for a day and rootlines for a month."""
 
 
-def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
-    """Yield a warning if the master will soon reject writes. It concerns the whole set."""
+def warnings(snapshot: Snapshot, precious: Collection[int]) -> Iterator[Diagnosis]:
+    """Yield the warnings about the master's memory. They concern the whole set."""
     for master in snapshot.masters:
+        yield from eviction_warnings(master.info, precious)
         if (share := fixed_share(master.info)) >= WARN_SHARE and not memory_error(master.info):
             yield Diagnosis(
                 f"keys that cannot be evicted take about {100 * share:.0f} % of the memory for "
                 "keys, and writes fail once it is full",
-                fix=f"`{CMD} memory` shows them; delete some, or raise `maxmemory`",
+                fix=f"`{CMD} memory` shows them; delete some, or raise `maxmemory`; "
+                f"{room_for_cache(master.info)}",
                 kind=Kind.LOW_MEMORY,
             )
 
 
-def fixed_share(info: Info) -> float:
+def eviction_warnings(info: Info, precious: Collection[int]) -> Iterator[Diagnosis]:
+    """Yield the precious databases whose keys a nearly full master would evict first."""
+    is_nearly_full = 0 < WARN_SHARE * int(info.get("maxmemory", 0)) <= memory_counted(info)
+    if not is_nearly_full or info.get("maxmemory_policy") != "volatile-ttl":
+        return
+    for number in precious:
+        if (larger := _outliving_database(info, number, precious)) is not None:
+            yield Diagnosis(
+                f"the memory is nearly full, and Redis evicts the precious keys of database "
+                f"{number} first, because they expire sooner than those of database {larger}",
+                fix=f"give them a longer lifetime than the keys of database {larger}, move those "
+                f"to a named set, or raise `maxmemory`; `{CMD} memory` shows the lifetimes",
+                kind=Kind.EVICTS_PRECIOUS,
+            )
+
+
+def _outliving_database(info: Info, number: int, precious: Collection[int]) -> int | None:
+    """Return a larger database whose keys expire later, if few others would be evicted first."""
+    # The average is 0 until Redis has sampled a database.
+    expiring = {other: entry for other, entry in keyspace(info).items() if entry.get("avg_ttl")}
+    own = expiring.pop(number, None)
+    if not own or own["expires"] <= own["keys"] / 2:
+        return None
+    counts = {other: entry["expires"] for other, entry in expiring.items()}
+    later = [other for other, entry in expiring.items() if entry["avg_ttl"] > own["avg_ttl"]]
+    largest = max(later, key=lambda other: counts[other], default=None)
+    if largest is None or counts[largest] <= own["keys"]:
+        return None
+    cushion = sum(counts[other] for other in counts.keys() - {*later, *precious})
+    return largest if cushion < CUSHION * counts[largest] else None
+
+
+def fixed_share(info: Info, tagged_weight: int = TAGGED_WEIGHT) -> float:
     """Estimate the share of the memory for keys that eviction cannot free."""
     overhead = sum(int(info.get(field, 0)) for field in OVERHEAD)
     room, used = int(info.get("maxmemory", 0)) - overhead, memory_counted(info) - overhead
@@ -49,6 +88,6 @@ def fixed_share(info: Info) -> float:
     fixed_keys = key_count(info, "keys") - loose_keys
     if room <= 0 or not fixed_keys:
         return 0
-    weighted = loose_keys * (TAGGED_WEIGHT if "cmdstat_sadd" in info else WEIGHT)
+    weighted = loose_keys * (tagged_weight if "cmdstat_sadd" in info else WEIGHT)
     freeable = min(used * weighted / (weighted + fixed_keys), loose_keys * LARGEST_AVERAGE)
     return min(1, (used - freeable) / room)

@@ -172,8 +172,12 @@ def evictable(info: Mapping[str, Any]) -> int:
 
 def key_count(info: Mapping[str, Any], field: str) -> int:
     """Return the number of all `keys`, or of the keys with a TTL (`expires`)."""
-    databases = [value for key, value in info.items() if key.startswith("db") and key[2:].isdigit()]
-    return sum(int(database[field]) for database in databases)
+    return sum(int(database[field]) for database in keyspace(info).values())
+
+
+def keyspace(info: Mapping[str, Any]) -> dict[int, Mapping[str, int]]:
+    """Return `keys`, `expires` and `avg_ttl` of each database that has keys, by its number."""
+    return {int(key[2:]): info[key] for key in info if key.startswith("db") and key[2:].isdigit()}
 
 
 def memory_counted(info: Mapping[str, Any]) -> int:
@@ -247,6 +251,18 @@ def memory_error(info: Mapping[str, Any]) -> Diagnosis | None:
         HINTS["OOM"],
         problem=f"rejects writes that need memory: {used / MIB:.1f} MiB are in use, `maxmemory` "
         f"is {limit / MIB:.1f} MiB and nothing can be evicted ({policy}) (OOM)",
+        fix=f"{HINTS['OOM'].fix}; {room_for_cache(info)}",
+    )
+
+
+def room_for_cache(info: Mapping[str, Any]) -> str:
+    """Return the advice for a cache that cannot be evicted. INFO cannot show what is beside it."""
+    lifetime = "a lifetime on its keys"
+    if info.get("maxmemory_policy") == "noeviction":
+        lifetime += " and `volatile-ttl`"
+    return (
+        f"a cache needs {lifetime} (sessions and locks that expire sooner are evicted first), or a "
+        "named set of its own with an `allkeys` policy (any key there can be evicted)"
     )
 
 

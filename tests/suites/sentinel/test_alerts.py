@@ -32,6 +32,7 @@ from tests.suites.support.watched import CACHE, PATIENCE, Watched, change_backup
 INVENTORY = INVENTORIES / "alerts.toml"
 MONITOR, PROMETHEUS = "127.0.208.2:9379", "127.0.208.2:9090"
 AT_ONCE = {"for: 30s": "for: 0s", "interval: 5s": "interval: 250ms", "s < 15 or": "s < 0 or"}
+AT_ONCE["[5m:1s]"] = "[1m:250ms]"  # a step for each scrape
 CASES = {
     conditions.flushed: {"PreciousKeysLost"},
     conditions.backup_of_two_days_ago: {"BackupLate"},
@@ -44,6 +45,7 @@ CASES = {
     conditions.manifest_deleted: {"FilesDamaged"},
     conditions.many_clients: {"ManyClients"},
     conditions.keys_without_ttl: {"MemoryLow"},
+    conditions.sessions_beside_a_cache: {"EvictsPrecious"},
     conditions.maintenance_of_yesterday: {"MaintenanceOverdue", "NoFailover"},
     conditions.undo_unfinished: {"UndoUnfinished"},
     conditions.priorities_of_zero: {"NoFailover", "Problem"},
@@ -65,6 +67,7 @@ AT_NIGHT = {
     "manifest_deleted",
     "many_clients",
     "keys_without_ttl",
+    "sessions_beside_a_cache",
     "maintenance_of_yesterday",
     "undo_unfinished",
     "crashes",
@@ -122,19 +125,29 @@ def test_promtool_accepts_rules_and_metrics(watched, tmp_path):
     [("redis1", 3, 0), ("redis1", 4, 1), ("redis1:26379", 5, 0), ("redis1:26379", 8, 1)],
 )
 def test_sentinels_may_restart_for_two_renewals_and_a_restore(tmp_path, server, restarts, alerts):
+    uptimes = "900+15x3 " + "5+15x3 " * restarts + "65+15x9"
+    series = {f'redis_ha_uptime_seconds{{server="{server}"}}': uptimes}
+    require_alerts(tmp_path, series, "RedisHaRestarting", minute=restarts + 2, alerts=alerts)
+
+
+def require_alerts(tmp_path, series, name, minute, alerts):
+    """Let promtool count the alerts of a rule, for series with a value every 15 s."""
     (tmp_path / "rules.yml").write_text(read_source("monitor/alerts.yml"))
-    uptime = {
-        "series": f'redis_ha_uptime_seconds{{server="{server}"}}',
-        "values": "900+15x3 " + "5+15x3 " * restarts + "65+15x9",
-    }
+    inputs = [{"series": selector, "values": values} for selector, values in series.items()]
     firing = {
-        "expr": 'count(ALERTS{alertname="RedisHaRestarting"}) or vector(0)',
-        "eval_time": f"{restarts + 2}m",
+        "expr": f'count(ALERTS{{alertname="{name}"}}) or vector(0)',
+        "eval_time": f"{minute}m",
         "exp_samples": [{"labels": "{}", "value": alerts}],
     }
-    test = {"interval": "15s", "input_series": [uptime], "promql_expr_test": [firing]}
+    test = {"interval": "15s", "input_series": inputs, "promql_expr_test": [firing]}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [test]}))
     proc.run(prometheus.program("promtool"), "test", "rules", str(tmp_path / "test.yml"))
+
+
+@pytest.mark.parametrize(("flushes", "alerts"), [("0x4 1x20", 1), ("0x12 1x12", 0)])
+def test_flush_counts_only_if_the_keys_go_with_it(tmp_path, flushes, alerts):
+    series = {'redis_ha_precious_keys{db="1"}': "52x4 20x20", "redis_ha_flushes_total": flushes}
+    require_alerts(tmp_path, series, "RedisHaPreciousKeysLost", minute=4, alerts=alerts)
 
 
 def test_systemd_accepts_the_units(watched):

@@ -4,7 +4,7 @@ import json
 import os
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from subprocess import Popen
@@ -254,12 +254,24 @@ def many_clients(watched: Watched) -> Iterator[None]:
 
 
 @contextmanager
-def keys_without_ttl(watched: Watched) -> Iterator[None]:
+def sessions_beside_a_cache(watched: Watched) -> Iterator[None]:
+    watched.send(watched.master, "SET", "session:1", "", "EX", "1440", database=PRECIOUS)
+    with _nearly_full(watched, ttl_s=86400):
+        yield
+    watched.send(watched.master, "DEL", "session:1", database=PRECIOUS)
+
+
+def keys_without_ttl(watched: Watched) -> AbstractContextManager[None]:
+    return _nearly_full(watched, ttl_s=None)
+
+
+@contextmanager
+def _nearly_full(watched: Watched, ttl_s: int | None) -> Iterator[None]:
     """Fill 90 % of the memory, so that no write fails."""
     with redis_client(watched.environment, watched.master, database=CACHE) as client:
         client.flushdb()
         while memory_counted(info := client.info("memory")) < 0.9 * info["maxmemory"]:
-            client.set(os.urandom(8), "x" * 50_000)
+            client.set(os.urandom(8), "x" * 50_000, ex=ttl_s)
             client.wait(2, 500)
         yield
         client.flushdb()

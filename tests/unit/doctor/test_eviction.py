@@ -5,10 +5,12 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import inventory
-from redis_ha.doctor.eviction import policy_findings
+from redis_ha.doctor.eviction import contents_of, policy_findings
 from redis_ha.doctor.server_rules import redis_settings
 from redis_ha.finding import Severity
 from redis_ha.memory.rules import check_memory
+from redis_ha.text import MIB
+from tests.unit.builders import redis_view, snapshot
 from tests.unit.doctor.clusters import cluster
 from tests.unit.memory.samples import memory
 
@@ -21,7 +23,11 @@ from tests.unit.memory.samples import memory
         ("noeviction", None, None),
         ("allkeys-lru", True, "volatile-ttl"),
         ("allkeys-lru", False, "noeviction"),
-        ("allkeys-lfu", None, "volatile-ttl, or noeviction for queues and locks"),
+        (
+            "allkeys-lfu",
+            None,
+            "volatile-ttl once all cache keys have a lifetime; a named set for queues and locks",
+        ),
         ("volatile-ttl", True, None),
     ],
 )
@@ -48,3 +54,24 @@ def test_doctor_accepts_noeviction_unless_the_inventory_has_a_site() -> None:
     assert list(redis_settings(queues)) == []
     (finding,) = redis_settings(replace(queues, topology=inventory.load("site")))
     assert (finding.severity, finding.better) == (Severity.RISKY, "volatile-ttl")
+
+
+@pytest.mark.parametrize(
+    ("expires", "command", "has_caches", "severity", "advice"),
+    [
+        (0, "set", None, Severity.NOTE, "keep it"),
+        (0, "brpop", None, Severity.RISKY, "move any cache"),
+        (50, "sadd", None, Severity.RISKY, "move any cache"),
+        (50, "sadd", True, Severity.WRONG, "move any cache"),
+        (300, "sadd", True, Severity.WRONG, "volatile-ttl"),
+        (1000, "set", None, Severity.RISKY, "volatile-ttl"),
+    ],
+)
+def test_full_set_gets_no_policy_that_would_reject_writes(
+    expires, command, has_caches, severity, advice
+) -> None:
+    info = {"maxmemory": MIB, "used_memory": MIB, "db0": {"keys": 1000, "expires": expires}}
+    contents = contents_of(snapshot([redis_view("redis1", info=info | {f"cmdstat_{command}": {}})]))
+    (finding,) = policy_findings("allkeys-lru", MIB, has_caches=has_caches, contents=contents)
+    assert finding.severity is severity
+    assert finding.better.startswith(advice)

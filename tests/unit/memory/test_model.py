@@ -3,7 +3,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.memory import model, rules
-from redis_ha.memory.key_patterns import Purpose
+from redis_ha.memory.key_patterns import Purpose, naming_for
 from redis_ha.memory.model import Memory
 from redis_ha.text import MIB
 from tests.unit.memory.samples import DAY_S, HOUR_S, entries, estimate, memory, sessions, tags
@@ -137,3 +137,60 @@ def test_verdict_does_not_count_the_overhead_as_keys_that_cannot_be_evicted() ->
     expiring = replace(memory(), purposes=(entries(10, 0.01),))
     assert "all keys can be evicted (volatile-ttl)" in model.memory_verdict(expiring)
     assert "of that cannot be evicted" in model.memory_verdict(memory())
+
+
+def keys(database, name, mib, hours=None):
+    purpose = naming_for(database)(name)
+    return estimate(purpose, 50, mib, without_ttl=not hours, ttl_s=hours and hours * HOUR_S)
+
+
+def advice(*purposes, **server):
+    measured = replace(memory(maxmemory=100 * MIB, **server), purposes=purposes)
+    return {finding.setting: finding for finding in rules.check_memory(measured)}
+
+
+@pytest.mark.parametrize(
+    ("neighbour", "serves_queue", "is_shared"),
+    [
+        ("session:a", False, False),
+        ("session:a", True, True),
+        ("identData:a", False, True),
+        ("typo3_ses_BE_a", False, True),
+    ],
+)
+def test_allkeys_is_never_advised_beside_typo3_or_a_queue(neighbour, serves_queue, is_shared):
+    found = advice(keys(3, "wp:a", 90), keys(1, neighbour, 1), serves_queue=serves_queue)
+    text = str(found["keys without a TTL"])
+    assert ("named set" in text, "allkeys" in text) == (is_shared, not is_shared)
+    assert "a lifetime" in text
+    assert "more memory" in text
+
+
+@pytest.mark.parametrize(
+    ("others", "warns"),
+    [
+        ([keys(3, "wp:a", 20, hours=24)], True),
+        ([keys(3, "wp:a", 20)], True),
+        ([keys(3, name, 4, hours=24) for name in "xyz"], True),
+        ([keys(3, "identData:a", 60, hours=24), keys(4, "identData:a", 0.1, hours=1)], True),
+        ([keys(3, "wp:a", 5, hours=24)], False),
+        ([keys(3, "wp:a", 90, hours=1)], False),
+        ([keys(3, "identData:a", 60, hours=1), keys(3, "identTags:a", 30)], False),
+    ],
+)
+@pytest.mark.parametrize("prefix", ["", "shop:"])
+def test_sessions_that_go_before_a_large_group(prefix, others, warns):
+    assert ("sessions" in advice(keys(1, f"{prefix}session:{'k' * 26}", 1, 2), *others)) == warns
+
+
+@pytest.mark.parametrize(
+    ("name", "warns"),
+    [
+        ("laravel_cache_:a", True),
+        ("shop:session-lock:a", False),
+        ("site-redis-sentinel:sites", False),
+        ("0a" * 16, False),
+    ],
+)
+def test_sessions_that_share_their_database(name, warns):
+    assert ("database 1" in advice(keys(1, "session:a", 1), keys(1, name, 0.01))) == warns

@@ -93,6 +93,34 @@ def test_loss_of_precious_keys_is_reported_once(fake, watch, keys, flushes, coun
     assert watch(10) == [f"EVENT: database 5 has lost {keys:,} of its {keys:,} keys"] * count
 
 
+def with_info(fake, **fields):
+    info = fake.master.info
+    fake.master.info = lambda: info() | fields
+
+
+@pytest.mark.parametrize(("keys", "count"), [(52, 0), (1020, 1)])
+def test_eviction_is_not_blamed_on_a_later_flush(fake, watch, keys, count):
+    with_info(fake, db5=f"keys={keys},expires={keys}", evicted_keys=0)
+    watch()
+    with_info(fake, db5="keys=20,expires=20", evicted_keys=keys)
+    assert ["while Redis evicted" in line for line in watch(60)] == [True] * count
+    with_info(fake, cmdstat_flushdb="calls=1,usec=1")
+    assert watch(10) == []
+
+
+def test_eviction_warning_outlasts_the_last_precious_key(fake, watch):
+    cache = "keys=900,expires=900,avg_ttl=86400000"
+    with_info(fake, maxmemory=100, used_memory=99, maxmemory_policy="volatile-ttl", db3=cache)
+    without_sessions = fake.master.info
+    with_info(fake, db5="keys=20,expires=20,avg_ttl=1440000")
+    watch()
+    fake.master.info = without_sessions
+    (line,) = watch(80)
+    assert line.startswith("PROBLEM: the memory is nearly full")
+    with_info(fake, db5="keys=20,expires=20,avg_ttl=172800000")
+    assert watch(60) == [line.replace("PROBLEM", "RESOLVED")]
+
+
 def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):
     password = fake.environment.secrets["user_monitor"]
     last = result.BackupResult(error=password, after_error="TOKEN")
