@@ -69,6 +69,22 @@ def wrong(report: Mapping[str, Finding]) -> set[str]:
     return {name for name, finding in report.items() if finding.is_wrong}
 
 
+INSTALL_TOOL = r"""$GLOBALS['TYPO3_CONF_VARS']['BE']['installToolSessionHandler'] = [
+    'className' => \TYPO3\CMS\Install\Service\Session\%sSessionHandler::class,
+    'options' => ['host' => $login['hostname'], 'port' => %d,
+        'authentication' => ['pass' => $login['password']]],
+];"""
+
+
+@pytest.mark.parametrize(
+    ("handler", "role", "warns"),
+    [("Redis", "master", True), ("Redis", "replica", True), ("File", "master", False)],
+)
+def test_install_tool_on_one_server_of_a_set_is_risky(write, pair, handler, role, warns) -> None:
+    folder = write(INSTALL_TOOL % (handler, getattr(pair, role).port))
+    assert ("installToolSessionHandler" in findings(folder)) == warns
+
+
 def test_refused_password_is_wrong(write: Write) -> None:
     folder = write(
         "$caches['pages'] = ['backend' => $cache,"

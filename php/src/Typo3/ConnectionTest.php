@@ -34,6 +34,16 @@ final class ConnectionTest
         return $this->servers;
     }
 
+    /** Test the server of the Install Tool's sessions, and return its address; null if they are not in Redis. */
+    public function runForInstallTool(): ?string
+    {
+        $server = class_exists(\Redis::class) ? $this->site->installToolServer() : null;
+        if ($server !== null) {
+            $this->testServer($server->address, $server);
+        }
+        return $server?->address;
+    }
+
     /** @return array{server: string, failure: ?array{stage: string, why: string}, tolerant: bool} */
     public function run(string $name, Part $part): array
     {

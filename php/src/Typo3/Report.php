@@ -73,6 +73,7 @@ final class Report
         }
         $classes = array_map(static fn(Part $part): string => $part->backend, $caches);
         $jobs = [...array_values(array_unique($classes)), ...($report['sessions'] === [] ? [] : [GarbageCollection::SESSIONS])];
+        $report['install_tool_address'] = $test->runForInstallTool();
         return $report + Traces::ofExtension($site) + [
             'servers' => $test->servers(),
             'garbage' => GarbageCollection::report($site->database(), $jobs),

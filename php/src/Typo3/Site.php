@@ -19,6 +19,7 @@ final class Site
 {
     /** Keys with secret values, at any level of the settings. */
     private const SECRETS = ['password', 'encryptionKey', 'installToolPassword'];
+    private const INSTALL_TOOL_HANDLER = 'TYPO3\CMS\Install\Service\Session\RedisSessionHandler';
 
     /** @var array<string, mixed> */
     private readonly array $settings;
@@ -124,6 +125,18 @@ final class Site
     public function sessions(): array
     {
         return $this->parts('session', $this->settings['SYS']['session'] ?? []);
+    }
+
+    /** Return the server of the Install Tool's sessions; null unless TYPO3's own Redis handler keeps them. */
+    public function installToolServer(): ?Server
+    {
+        $handler = $this->settings['BE']['installToolSessionHandler'] ?? [];
+        if (ltrim((string)($handler['className'] ?? ''), '\\') !== self::INSTALL_TOOL_HANDLER) {
+            return null;
+        }
+        $options = (array)($handler['options'] ?? []);
+        $renamed = ['hostname' => $options['host'] ?? null, 'password' => $options['authentication'] ?? []];
+        return new Server($renamed + $options, ['SETEX', 'redis-ha', '0', '']);
     }
 
     /** @return array<string, Part> the locks in Redis, by strategy or `redis` for b13/distributed-locks */

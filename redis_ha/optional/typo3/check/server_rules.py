@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from redis_ha.doctor.eviction import policy_findings
+from redis_ha.doctor.eviction import Contents, policy_findings
 from redis_ha.finding import Finding, Severity
 from redis_ha.optional.typo3.check.option_rules import PAGES_FAIL, faulty_options
 from redis_ha.optional.typo3.check.site import Failure, Origin, RedisUse, Site, TrialStage
@@ -139,7 +139,11 @@ def eviction_policy(site: Site) -> Iterator[Finding]:
     """Check that Redis only evicts keys that expire, such as cache entries."""
     for address, server in site.servers.items():
         has_caches = _has_caches(site, address)
-        for finding in policy_findings(server.policy, server.maxmemory, has_caches=has_caches):
+        # The site cannot tell whose keys have filled a server.
+        contents = Contents(needs_allkeys=server.used_memory >= FULL * server.maxmemory)
+        for finding in policy_findings(
+            server.policy, server.maxmemory, has_caches=has_caches, contents=contents
+        ):
             yield finding.of(address)
 
 
@@ -187,6 +191,16 @@ def address_of_one_node(site: Site) -> Iterator[Finding]:
             why = "after a failover this server is a replica or stopped, and the site still uses it"
             now = f"one server, with {server.replicas} replicas"
             yield Finding(address, Severity.RISKY, now, "the proxy's address", why)
+
+
+def install_tool_sessions(site: Site) -> Iterator[Finding]:
+    """Check that the Install Tool follows a change of master. Its handler cannot ask Sentinel."""
+    server = site.servers.get(site.install_tool_address or "")
+    if server and (server.role == "slave" or (server.direct and server.replicas)):
+        now = f"{site.install_tool_address}, one server of a set"
+        better = "files, which are the default, or the proxy's address"
+        why = "the Install Tool answers 500 whenever this server is a replica"
+        yield Finding("installToolSessionHandler", Severity.RISKY, now, better, why)
 
 
 def _has_direct_client(site: Site, address: str) -> bool:

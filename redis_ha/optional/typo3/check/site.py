@@ -303,6 +303,7 @@ class Site:
         modes: the permissions of files with passwords, by name.
         unread: files of extensions that may set Redis, and that the check cannot run.
         web_servers: how many have used the extension in the last minutes; None if unknown.
+        install_tool_address: the Redis with the sessions of the Install Tool, if there is one.
     """
 
     typo3: str | None
@@ -320,6 +321,7 @@ class Site:
     other_sites: tuple[OtherSite, ...] = ()
     web_servers: int | None = None
     ignores_local_settings: bool = False
+    install_tool_address: str | None = None
 
     @property
     def version(self) -> Typo3Version | None:
@@ -368,6 +370,7 @@ def read_site(report: Mapping[str, Any]) -> Site:
         ),
         web_servers=report.get("web_servers"),
         ignores_local_settings=report.get("ignores_local_settings", False),
+        install_tool_address=report.get("install_tool_address"),
     )
 
 

@@ -298,6 +298,7 @@ RULES: tuple[Rule, ...] = (
     server_rules.apcu,
     server_rules.address_of_replica,
     server_rules.address_of_one_node,
+    server_rules.install_tool_sessions,
     server_rules.unreachable_server,
     site_version,
     required_variables,

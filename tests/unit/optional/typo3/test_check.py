@@ -225,6 +225,11 @@ REPORTED: dict[str, tuple[Rule, Site, Severity]] = {
         RISKY,
     ),
     "address of a replica": (server_rules.address_of_replica, with_server(role="slave"), WRONG),
+    "Install Tool on one node": (
+        server_rules.install_tool_sessions,
+        replace(with_server(direct=True), install_tool_address="127.0.0.1:6379"),
+        RISKY,
+    ),
     "address of one node": (server_rules.address_of_one_node, with_server(direct=True), RISKY),
     "unreachable server": (server_rules.unreachable_server, with_server(trouble="no INFO"), NOTE),
     "PHP without the redis extension": (
@@ -518,6 +523,10 @@ ACCEPTED: dict[str, tuple[Rule, Site]] = {
     ),
     "unknown policy": (server_rules.eviction_policy, with_server(policy="")),
     "address of a master": (server_rules.address_of_replica, GOOD),
+    "Install Tool behind a proxy": (
+        server_rules.install_tool_sessions,
+        replace(GOOD, install_tool_address="127.0.0.1:6379"),
+    ),
     "address of a proxy": (server_rules.address_of_one_node, GOOD),
     "server without replicas": (
         server_rules.address_of_one_node,
