@@ -53,6 +53,13 @@ def missing_typo3() -> str | None:
     return next(filter(None, map(typo3_provision.packages_obstacle, VERSIONS)), None)
 
 
+def missing_wordpress_plugin() -> str | None:
+    """Return why Redis Object Cache cannot be installed, None if it can."""
+    from tests.suites.support import recipes
+
+    return recipes.plugin_obstacle()
+
+
 def missing_site_programs() -> str | None:
     """Return why no site can run on local nodes, None if one can."""
     return next(sessions.missing(sessions.table()["site"].needs_locally), None)
@@ -80,6 +87,7 @@ NEEDS: dict[str, Callable[[], str | None]] = {
     "PHP": cache(missing_php),
     "root": cache(missing_root),
     "TYPO3": cache(missing_typo3),
+    "WordPress's plugin": cache(missing_wordpress_plugin),
 }
 """Functions that return why something is not available, None if it is."""
 
