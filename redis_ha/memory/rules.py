@@ -188,7 +188,7 @@ def _outlived_sessions(memory: Memory, sessions_s: float) -> Iterator[Finding]:
             Severity.RISKY,
             f"they live for {sessions_s / 3600:.1f} h (median); {mib(size)} of other keys live "
             f"longer, above all {_label(max(unknown, key=outliving_bytes))}",
-            f"sessions that expire later than those keys, or {NAMED_SET} for those",
+            f"let those keys expire before the sessions, or move them to {NAMED_SET}",
             "a full Redis first evicts the keys that expire soonest, which logs users out",
         )
 

@@ -60,9 +60,9 @@ class Trends:
 
     def observe(self, reading: Reading) -> list[Diagnosis]:
         """Take the next reading, and return the events since the previous one."""
-        self._count_restarts(reading.verdict)
         for master in reading.verdict.snapshot.masters:
             self._check_eviction_order(master.info, reading.settings.precious)
+        self._count_restarts(reading.verdict)
         return [*self._failover(reading.verdict), *self._lost_keys(reading)]
 
     def symptoms(self) -> Iterator[Symptom]:

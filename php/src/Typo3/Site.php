@@ -136,7 +136,8 @@ final class Site
         }
         $options = (array)($handler['options'] ?? []);
         $renamed = ['hostname' => $options['host'] ?? null, 'password' => $options['authentication'] ?? []];
-        return new Server($renamed + $options, ['SETEX', 'redis-ha', '0', '']);
+        // It tries no write, because a replica would refuse that before it has told its role.
+        return new Server($renamed + $options, ['EXISTS', 'redis-ha']);
     }
 
     /** @return array<string, Part> the locks in Redis, by strategy or `redis` for b13/distributed-locks */

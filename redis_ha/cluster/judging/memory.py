@@ -4,6 +4,7 @@ INFO counts the keys with and without a TTL, but has only the size of all of the
 a `volatile` policy, sizes are estimates. They err on the low side: a full cache is normal.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 
 from redis_ha.cluster.reading.redis_replies import (
@@ -57,27 +58,34 @@ def eviction_warnings(info: Info, precious: Collection[int]) -> Iterator[Diagnos
         if (larger := _outliving_database(info, number, precious)) is not None:
             yield Diagnosis(
                 f"the memory is nearly full, and Redis evicts the precious keys of database "
-                f"{number} first, because they expire sooner than those of database {larger}",
-                fix=f"give them a longer lifetime than the keys of database {larger}, move those "
+                f"{number} first, because those of database {larger} expire later or never",
+                fix=f"let the keys of database {larger} expire before the precious ones, move them "
                 f"to a named set, or raise `maxmemory`; `{CMD} memory` shows the lifetimes",
                 kind=Kind.EVICTS_PRECIOUS,
             )
 
 
 def _outliving_database(info: Info, number: int, precious: Collection[int]) -> int | None:
-    """Return a larger database whose keys expire later, if few others would be evicted first."""
+    """Return a larger database whose keys live longer, if few others would be evicted first."""
+    databases = keyspace(info)
+    own = databases.pop(number, {})
     # The average is 0 until Redis has sampled a database.
-    expiring = {other: entry for other, entry in keyspace(info).items() if entry.get("avg_ttl")}
-    own = expiring.pop(number, None)
-    if not own or own["expires"] <= own["keys"] / 2:
+    if not own.get("avg_ttl") or own["expires"] <= own["keys"] / 2:
         return None
-    counts = {other: entry["expires"] for other, entry in expiring.items()}
-    later = [other for other, entry in expiring.items() if entry["avg_ttl"] > own["avg_ttl"]]
-    largest = max(later, key=lambda other: counts[other], default=None)
-    if largest is None or counts[largest] <= own["keys"]:
-        return None
-    cushion = sum(counts[other] for other in counts.keys() - {*later, *precious})
-    return largest if cushion < CUSHION * counts[largest] else None
+    later: Counter[int] = Counter()
+    sooner = 0
+    for other, entry in databases.items():
+        if entry.get("avg_ttl", 0) > own["avg_ttl"]:
+            later[other] += entry["expires"]
+        elif other not in precious:
+            sooner += entry["expires"]
+        may_have_tag_sets = entry["expires"] and "cmdstat_sadd" in info
+        if other not in precious and not may_have_tag_sets:
+            later[other] += entry["keys"] - entry["expires"]
+    for largest, count in later.most_common(1):
+        if count > own["keys"] and sooner < CUSHION * count:
+            return largest
+    return None
 
 
 def fixed_share(info: Info, tagged_weight: int = TAGGED_WEIGHT) -> float:

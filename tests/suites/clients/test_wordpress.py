@@ -55,10 +55,10 @@ def url(site, nodes):
         yield url
 
 
-def publish(editor, post="", excerpt=""):
+def publish(editor, post="", padding=""):
     """Give a post a new title, check that its page has it, and return the post's ID."""
     title = f"title-{token_hex(8)}"
-    fields = {"ID": post, "post_title": title, "post_excerpt": excerpt}
+    fields = {"ID": post, "post_title": title, "post_content_filtered": padding}
     status, post = editor.request("save.php", fields)
     assert status == 200, post
     assert title in editor.load(f"?p={post}")
@@ -69,7 +69,7 @@ def test_pages_logins_and_sessions_work_at_three_times_the_memory(nodes, url):
     visitors, editor = [Visitor(url) for _ in range(20)], Visitor(url)
     assert {visitor.load("session.php") for visitor in visitors} == {"1"}
     count = 3 * recipes.MAXMEMORY_MB * MIB // POST_BYTES + 1
-    posts = [publish(editor, excerpt="x" * POST_BYTES) for _ in range(count)]
+    posts = [publish(editor, padding="x" * POST_BYTES) for _ in range(count)]
 
     assert wait.wait_healthy(nodes.environment).masters[0].info["evicted_keys"] > count / 2
     assert "title-" in editor.load(f"?p={posts[0]}")

@@ -8,6 +8,7 @@ import pytest
 from redis_ha.doctor.rules import RULES, check_settings
 from redis_ha.doctor.settings import Settings
 from redis_ha.finding import Severity
+from redis_ha.inventory.access import Access, ApplicationUser
 from redis_ha.inventory.model import Client
 from tests.unit.builders import changed
 from tests.unit.doctor.clusters import TOPOLOGY, client, cluster
@@ -29,6 +30,11 @@ def using(library: str, *options: str) -> Settings:
     """Return the default cluster with an application that uses a library."""
     application = Client(60_000, library=library, options=options)  # type: ignore[arg-type]
     return replace(cluster(), topology=changed(TOPOLOGY, client=application))
+
+
+def granting(command: str) -> Settings:
+    access = Access(users=(ApplicationUser("shop", commands=(command,)),))
+    return replace(cluster(), topology=TOPOLOGY.with_tables(access))
 
 
 def one_redis(number: int, **values: Any) -> Settings:
@@ -193,7 +199,13 @@ REPORTED: dict[str, tuple[Settings, str, Severity, str]] = {
         cluster(policy="allkeys-lru"),
         "maxmemory-policy",
         RISKY,
-        "volatile-ttl, or noeviction for queues and locks",
+        "volatile-ttl once all cache keys have a lifetime; a named set for queues and locks",
+    ),
+    "an application can read passwords": (
+        granting("config|get"),
+        "user shop (commands)",
+        RISKY,
+        "remove it from the user's `commands`, then `./inv up` and `./inv secrets.rotate`",
     ),
     "no persistence": (cluster(appendonly=False), "appendonly", WRONG, "yes"),
     "only snapshots": (

@@ -29,7 +29,7 @@ SHA1 = "0123456789abcdef0123456789abcdef01234567"
         ("session:abc", "PHP sessions", "redis-ha", "sessions"),
         ("session-lock:abc", "locks", "redis-ha", "locks"),
         (f"{SHA1}:lock:mutex:pagesection", "locks", "distributed-locks", "locks"),
-        ("redis-ha:drill:1:2", "redis-ha", "writes of drills", ""),
+        ("redis-ha:drill:1:2", "redis-ha", "writes of drills", "own"),
         ("key:__rand_int__", "redis-benchmark", "", ""),
         ("cart:17:items", "cart:*", "", ""),
         ("user4711", "user*", "", ""),

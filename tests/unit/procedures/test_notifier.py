@@ -116,9 +116,10 @@ def test_eviction_warning_outlasts_the_last_precious_key(fake, watch):
     watch()
     fake.master.info = without_sessions
     (line,) = watch(80)
-    assert line.startswith("PROBLEM: the memory is nearly full")
+    assert "PROBLEM: the memory is nearly full" in line
     with_info(fake, db5="keys=20,expires=20,avg_ttl=172800000")
-    assert watch(60) == [line.replace("PROBLEM", "RESOLVED")]
+    (line,) = watch(60)
+    assert "RESOLVED: the memory is nearly full" in line
 
 
 def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):

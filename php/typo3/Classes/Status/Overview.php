@@ -93,7 +93,8 @@ final class Overview
         $hasCaches = array_filter($this->parts, static fn (Part $part): bool => $part->isCache()) !== [];
 
         return new Line('Eviction policy', $policy, match (true) {
-            !$isGood => 'it evicts sessions, locks and the tags that flushes need: set ' . ($hasCaches ? 'volatile-ttl' : 'noeviction'),
+            !$isGood => 'it evicts sessions, locks and the tags that flushes need: '
+                . "move other applications' caches to another set, and then set " . ($hasCaches ? 'volatile-ttl' : 'noeviction'),
             $policy === 'noeviction' && $hasCaches => 'caches can fill the memory: set volatile-ttl',
             default => '',
         }, $isGood);

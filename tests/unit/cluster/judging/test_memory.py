@@ -37,6 +37,8 @@ def database(keys, hours, expires=None):
 ORDERS = {
     "sessions expire before a cache": ({}, True),
     "a few locks go first": ({"db4": database(300, 0.1)}, True),
+    "a cache never expires": ({"db3": database(5000, 0.1, expires=2)}, True),
+    "tag sets never expire": ({"db3": database(5000, 0.1, expires=99), "cmdstat_sadd": {}}, False),
     "there is room": ({"used_memory": 70}, False),
     "no limit": ({"maxmemory": 0}, False),
     "another policy": ({"maxmemory_policy": "allkeys-lru"}, False),
