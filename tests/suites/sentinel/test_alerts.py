@@ -32,6 +32,7 @@ from tests.suites.support.watched import CACHE, PATIENCE, Watched, change_backup
 INVENTORY = INVENTORIES / "alerts.toml"
 MONITOR, PROMETHEUS = "127.0.208.2:9379", "127.0.208.2:9090"
 AT_ONCE = {"for: 30s": "for: 0s", "interval: 5s": "interval: 250ms", "s < 15 or": "s < 0 or"}
+AT_ONCE["[5m:1s]"] = "[1m:250ms]"  # a step for each scrape
 CASES = {
     conditions.flushed: {"PreciousKeysLost"},
     conditions.backup_of_two_days_ago: {"BackupLate"},
@@ -44,6 +45,7 @@ CASES = {
     conditions.manifest_deleted: {"FilesDamaged"},
     conditions.many_clients: {"ManyClients"},
     conditions.keys_without_ttl: {"MemoryLow"},
+    conditions.sessions_beside_a_cache: {"EvictsPrecious"},
     conditions.maintenance_of_yesterday: {"MaintenanceOverdue", "NoFailover"},
     conditions.undo_unfinished: {"UndoUnfinished"},
     conditions.priorities_of_zero: {"NoFailover", "Problem"},
@@ -70,6 +72,7 @@ AT_NIGHT = {
     "manifest_deleted",
     "many_clients",
     "keys_without_ttl",
+    "sessions_beside_a_cache",
     "maintenance_of_yesterday",
     "undo_unfinished",
     "crashes",
@@ -129,26 +132,33 @@ def test_promtool_accepts_rules_and_metrics(watched, tmp_path):
 def test_sentinels_may_restart_for_two_renewals_and_a_restore(tmp_path, server, restarts, alerts):
     series = f'redis_ha_uptime_seconds{{server="{server}"}}'
     values = "900+15x3 " + "5+15x3 " * restarts + "65+15x9"
-    check_rule(tmp_path, "Restarting", {"series": series, "values": values}, restarts + 2, alerts)
+    check_rule(tmp_path, "Restarting", {series: values}, restarts + 2, alerts)
 
 
 @pytest.mark.parametrize("name", SERIES)
 def test_rule_tells_an_outage_from_planned_work(tmp_path, name):
     series, planned, outage = SERIES[name]
-    check_rule(tmp_path, name, {"series": series, "values": planned}, 10, alerts=0)
-    check_rule(tmp_path, name, {"series": series, "values": outage}, 10, alerts=1)
+    check_rule(tmp_path, name, {series: planned}, 10, alerts=0)
+    check_rule(tmp_path, name, {series: outage}, 10, alerts=1)
 
 
 def check_rule(tmp_path, name, samples, minute, alerts):
     (tmp_path / "rules.yml").write_text(read_source("monitor/alerts.yml"))
+    inputs = [{"series": series, "values": values} for series, values in samples.items()]
     firing = {
         "expr": f'count(ALERTS{{alertname="RedisHa{name}",alertstate="firing"}}) or vector(0)',
         "eval_time": f"{minute}m",
         "exp_samples": [{"labels": "{}", "value": alerts}],
     }
-    test = {"interval": "15s", "input_series": [samples], "promql_expr_test": [firing]}
+    test = {"interval": "15s", "input_series": inputs, "promql_expr_test": [firing]}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [test]}))
     proc.run(prometheus.program("promtool"), "test", "rules", str(tmp_path / "test.yml"))
+
+
+@pytest.mark.parametrize(("flushes", "alerts"), [("0x4 1x20", 1), ("0x12 1x12", 0)])
+def test_flush_counts_only_if_the_keys_go_with_it(tmp_path, flushes, alerts):
+    series = {'redis_ha_precious_keys{db="1"}': "52x4 20x20", "redis_ha_flushes_total": flushes}
+    check_rule(tmp_path, "PreciousKeysLost", series, minute=4, alerts=alerts)
 
 
 def test_systemd_accepts_the_units(watched):
