@@ -31,6 +31,8 @@ FAILURES = "failures.txt"
 PARALLEL_JOBS = 3
 """Most tests wait for servers most of the time, so two cores can run more than two."""
 PROGRESS_S = 10
+STEP = re.compile(r"\d+%(?=\]$)|(?<=^nox > )(?!uv )[a-z][\w-]*", re.MULTILINE)
+"""A percentage of pytest, or a program that Nox starts. Its line about uv is only a notice."""
 _running: dict[Path, str] = {}
 """The title of each running command, by its log."""
 
@@ -105,7 +107,7 @@ def _progress(title: str, log: Path) -> str:
     name = title.removeprefix(".venv/bin/nox -s ").partition(" -- ")[0].strip("'")
     with suppress(FileNotFoundError):  # it has just ended
         output = log.read_text(encoding="utf-8", errors="replace")
-        if steps := re.findall(r"(?m)\d+%(?=\]$)|(?<=^nox > )[a-z][\w-]*", output):
+        if steps := STEP.findall(output):
             return f"{name} ({steps[-1]})"
     return name
 

@@ -40,10 +40,10 @@ def newcomer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     proc.run("git", "apply", "--allow-empty", "--index", input_text=changes, cwd=clone)
     options = (f"--name={CONTAINER}", f"--volume={folder}:{folder}", f"--workdir={clone}")
     proc.run("docker", "run", "--detach", "--init", *options, image, "sleep", "infinity")
-    login = ("docker", "exec", "--interactive", "--user=newcomer", CONTAINER, "bash", "--login")
+    login = ("docker", "exec", "--interactive", "--user=1000", CONTAINER, "bash", "--login")
     with subprocess.Popen(login, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shell:
         try:
-            as_root("chown -R newcomer: .")
+            as_root("chown -R 1000:1000 .")
             yield Reader(shell, clone, INV)
             as_root(f"chown -R {os.getuid()} .")
         finally:

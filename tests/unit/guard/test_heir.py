@@ -86,7 +86,7 @@ def test_crash_needs_every_replica_and_a_stop_only_one(others):
     ("state", "master_s", "reason"),
     [
         (view(), 1, "master for less than"),
-        (view(waited_s=1.1), MASTER_S, "will notice"),
+        (view(waited_s=1.1), MASTER_S, "reacted too late"),
         (view(min_replicas=2), MASTER_S, "too few replicas"),
         (view(replica("b"), replica("c", is_linked=True)), MASTER_S, "still connected"),
         (

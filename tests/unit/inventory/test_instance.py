@@ -67,6 +67,7 @@ def test_named_set_shares_no_file(write):
             assert layout.path(layout.path(file.path)) == layout.path(file.path)
 
 
+@pytest.mark.programs("ssh")
 def test_units_and_configuration_use_no_default_name(write, tmp_path):
     access = 'access = { tls = true, allow_from = ["192.0.2.0/24"] }\n'
     with opened(write(KEY + access + NODES + APPLICATION), "hosts") as environment:

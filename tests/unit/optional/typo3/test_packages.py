@@ -58,7 +58,8 @@ def test_wrong_repository_is_an_obstacle_and_no_exception(
 ) -> None:
     program(tmp_path / "bin", "composer", "exit 1")
     monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=":")
-    monkeypatch.setenv(typo3_provision.REPOSITORY_VARIABLE, str(tmp_path / "nosuch"))
+    monkeypatch.chdir(tmp_path)  # the message would shorten a long path
+    monkeypatch.setenv(typo3_provision.REPOSITORY_VARIABLE, "nosuch")
     assert str(typo3_provision.packages_obstacle("13.4")).endswith("nosuch is not a folder")
 
 

@@ -1,4 +1,5 @@
 # A minimal Debian with only what the README asks for, and an ordinary user.
+# The long name lengthens the temporary paths of tests.
 ARG BASE_IMAGE
 FROM ${BASE_IMAGE}
 
@@ -7,4 +8,4 @@ RUN apt-get -qq update && \
 		ca-certificates git python3 python3-venv && \
 	update-ca-certificates && \
 	rm -rf /var/lib/apt/lists/* && \
-	useradd --create-home newcomer
+	useradd --create-home --uid 1000 firstname.lastname
