@@ -18,7 +18,14 @@ from redis_ha.cluster.judging import spare
 from redis_ha.cluster.reading import peers, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CommandFailed, ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import (
+    CommandFailed,
+    ConfirmationNeeded,
+    NotApplicable,
+    RedisHaError,
+    SeveralFailed,
+    WrongPassword,
+)
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.load import restore_inventory
@@ -335,15 +342,33 @@ def _is_own(previous: Environment, node: Node) -> bool:
     """Return True if a machine responds and still belongs to this environment.
 
     One that does not is forgotten without being stopped, so a failed command gets a second try.
-    A machine on which commands keep failing must not prevent its own replacement.
+
+    Raises:
+        NotApplicable: its commands keep failing, but its servers run, and would stay in the set.
     """
     alone = previous.without(previous.nodes.keys() - {node.name})
     try:
         with suppress(CommandFailed):
             return bool(identity.require_own(alone))
         return bool(identity.require_own(alone))
+    except CommandFailed as error:
+        if _has_running_server(previous, node):
+            raise NotApplicable(
+                f"{_label(node)}, and its servers run, but cannot be stopped ({error})",
+                fix=f"nothing was changed: repair it or switch it off, and repeat `{CMD} up`",
+            ) from None
+        return False
     except RedisHaError:
         return False
+
+
+def _has_running_server(previous: Environment, node: Node) -> bool:
+    """Return True if a Redis or a Sentinel of a machine accepts this environment's login."""
+    with suppress(WrongPassword, SeveralFailed):
+        environment = previous.accepting_expired()
+        snapshot = query.read_snapshot(environment, {node.name}, requires_password=False)
+        return any(spare.answers(snapshot, server) for server in Stop(node).servers)
+    return False
 
 
 def _needs_leaving_nodes(

@@ -67,6 +67,20 @@ def test_machine_is_stopped_although_its_first_command_fails(fake):
     assert (fake.machine("redis1").running, fake.problems()) == ({}, [])
 
 
+def test_machine_whose_commands_fail_is_forgotten_only_once_its_servers_have_stopped(fake):
+    up(fake)
+    swap(fake, "redis3")
+    fake.world.accepts_command = lambda command: not command.startswith("redis3 ")
+    for process in ("redis", "sentinel"):
+        with pytest.raises(NotApplicable, match="its servers run, but cannot be stopped"):
+            up(fake)
+        assert fake.machine("newredis3").running == {}
+        fake.machine("redis3").stop(process)
+    fake.sleep(10)
+    up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
 def test_dead_master_is_forgotten_and_the_log_says_how_to_keep_it_out(fake):
     up(fake)
     lose(fake, "redis1")
