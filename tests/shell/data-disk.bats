@@ -7,7 +7,7 @@ load stubs
 setup() {
 	use_stubs
 	script=$BATS_TEST_DIRNAME/../../files/redis/data-disk.sh
-	export UNIT_FOLDER=$BATS_TEST_TMPDIR/units
+	export UNIT_FOLDER=$BATS_TEST_TMPDIR/units PROC=$BATS_TEST_TMPDIR/proc
 	stub findmnt 'printf "%s\n" / none /srv/disk/ /var/lib/red'
 	stub mountpoint 'exit 32'
 	stub systemctl 'echo 0'
@@ -34,7 +34,6 @@ setup() {
 }
 
 @test "the guard restarts only if it sees another folder than the machine" {
-	export PROC=$BATS_TEST_TMPDIR/proc
 	stub mountpoint 'exit 0'
 	stub systemctl 'if [[ $1 == show ]]; then echo 7; else echo "$*"; fi'
 	mkdir -p "$PROC/7/root/srv/disk"
@@ -55,4 +54,30 @@ setup() {
 	mkdir -p "$UNIT_FOLDER/multi-user.target.wants"
 	printf '[Mount]\nWhere=/data\n' >"$UNIT_FOLDER/multi-user.target.wants/data.mount"
 	[ "$(bash "$script" report /data redis)" = "unmounted /data" ]
+}
+
+@test "an enabled automount unit counts" {
+	mkdir -p "$UNIT_FOLDER/local-fs.target.wants"
+	printf '[Automount]\nWhere=/my data\n' >"$UNIT_FOLDER/local-fs.target.wants/data.automount"
+	[ "$(bash "$script" report '/my data/redis' redis)" = "unmounted /my data" ]
+}
+
+@test "fstab may name the disk through a link, or with a doubled slash" {
+	ln -s /srv "$BATS_TEST_TMPDIR/link"
+	for target in "$BATS_TEST_TMPDIR/link/disk" /srv//disk; do
+		stub findmnt "echo $target /dev/sdb nofail"
+		[ "$(bash "$script" report /srv/disk/redis redis)" = "unmounted /srv/disk" ]
+	done
+}
+
+@test "a bind mount needs the disk of its source, and has to show that disk" {
+	stub findmnt 'printf "%s\n" "/srv/disk /dev/sdb nofail" "/data /srv/disk/redis nofail,bind"'
+	stub mountpoint '[ "$2" = /data/ ]'
+	[ "$(bash "$script" report /data redis)" = "unmounted /srv/disk" ]
+	stub mountpoint true
+	mkdir -p "$PROC"/1/root/{data,srv/disk/redis}
+	[ "$(bash "$script" report /data redis)" = "unmounted /data" ]
+	rmdir "$PROC/1/root/data"
+	ln -s srv/disk/redis "$PROC/1/root/data"
+	[ -z "$(bash "$script" report /data redis)" ]
 }
