@@ -5,7 +5,7 @@ for settings that need a restart. All new values are then sent in one atomic com
 CONFIG REWRITE, so that file and server match the rendered text. No client is disconnected.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -35,6 +35,13 @@ ADDRESS_SETTINGS = frozenset({"bind", "port"})
 """Other servers connect through these, so changing them takes a restart."""
 SCRIPTS = frozenset({"notification-script", "client-reconfig-script"})
 """Every Sentinel is configured to refuse a change of these (`deny-scripts-reconfig`)."""
+LIMITS = frozenset(
+    {
+        *("maxmemory", "maxmemory-policy", "maxclients", "stop-writes-on-bgsave-error"),
+        *("min-replicas-to-write", "min-replicas-max-lag", "save"),
+    }
+)
+"""The settings that can make a server refuse its clients."""
 LiveFiles = dict[str, list[NodeFile]]
 """The files of the selected roles, by node."""
 
@@ -46,11 +53,13 @@ class LiveChange:
     Args:
         file: its configuration file.
         values: the settings to change, by name; empty if only the file is outdated.
+        restarts: other changes will need a restart.
     """
 
     node: Node
     file: NodeFile
     values: Mapping[str, str]
+    restarts: bool = False
 
 
 def _describe(settings: Collection[str], *, is_check: bool) -> str:
@@ -108,18 +117,42 @@ def apply_live_changes(
         lambda node: _live_change(run, node, files[node.name], settings[node.name]),
     )
     changes = [change for change in results.values() if change]
-    for change in sorted(changes, key=lambda change: change.node.name == master):
-        run.log(f"{change.node.name}: {_describe(change.values, is_check=run.is_check)}")
-        run.step(change.node, STEP, partial(_config_set, run, change))
+    restarting = {name: files[name] for name, change in results.items() if not change}
+    _apply(run, [*changes, *_new_limits(run, snapshot, restarting)], master)
     rewritten = {(change.node.name, change.file.path) for change in changes}
     deleting = {server.name for server in snapshot.nodes if acl.has_deleted(server.info)}
     return preview(run, files, rewritten, master, deleting)
 
 
+def end_refusals(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> None:
+    """Apply only the `LIMITS`, and only if a server refuses its clients."""
+    _apply(run, _new_limits(run, snapshot, files), snapshot.master)
+
+
+def _new_limits(run: ScriptRun, snapshot: Snapshot, files: LiveFiles) -> Iterator[LiveChange]:
+    """Yield the changes that cannot wait for a restart: a refusal would prevent its switchover."""
+    if not any(server.stays_refused for server in snapshot.nodes):
+        return
+    for server in snapshot.nodes:
+        for file in (file for file in files.get(server.name, ()) if file.is_config_of(server.port)):
+            drift = runtime_drift.redis_drift(file.text, server.settings)
+            limits = [(diff.key, diff.expected or ()) for diff in drift if diff.key[0] in LIMITS]
+            if values := config_file.as_config_set(limits):
+                yield LiveChange(run.environment.node(server.name), file, values, restarts=True)
+
+
+def _apply(run: ScriptRun, changes: Iterable[LiveChange], master: str | None) -> None:
+    for change in sorted(changes, key=lambda change: change.node.name == master):
+        action = _describe(change.values, is_check=run.is_check)
+        if change.restarts:
+            action = f"gets the new {', '.join(change.values)} before its restart"
+        run.log(f"{change.node.name}: {action}")
+        run.step(change.node, STEP, partial(_config_set, run, change))
+
+
 def _settings(snapshot: Snapshot) -> dict[str, Mapping[str, str]]:
-    """Return the settings of each Redis that answers, also while it loads or lacks replicas."""
-    usable = (server for server in snapshot.nodes if server.settings and not server.stays_refused)
-    return {server.name: server.settings for server in usable}
+    """Return the settings of each Redis that reports them, even if it refuses writes."""
+    return {server.name: server.settings for server in snapshot.nodes if server.settings}
 
 
 def check_persistence(snapshot: Snapshot, files: LiveFiles, *, stops_all: bool) -> None:
@@ -262,9 +295,11 @@ def _config_set(run: ScriptRun, change: LiveChange) -> None:
                 raise RedisHaError(
                     f"refuses {', '.join(change.values)}: {reason}", server=change.node.name
                 ) from None
-        send(client, "CONFIG", "REWRITE")
-    if change.file.is_adopted:  # its owner may have added lines for the next start
-        wanted = persist.ConfigFile(change.file.new_text)
+        persist.rewrite_config(client, {}, change.node)
+    # The owner of an adopted server may have added lines for the next start.
+    if change.file.is_adopted:
+        file = change.file
+        wanted = persist.ConfigFile(file.current or "" if change.restarts else file.new_text)
         persist.restore_unread_lines(change.node, change.file.path, wanted)
 
 

@@ -1,7 +1,8 @@
-"""`status`, `monitor`, `doctor` and `heal` agree on every state of the fake set."""
+"""`status`, `monitor`, `doctor` and `heal` agree on every state, and its fix works."""
 
 import json
 import ssl
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -16,11 +17,13 @@ from redis_ha.errors import CheckFailed
 from redis_ha.guard.disk import ALARM
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
 from redis_ha.operations import maintenance, rotation, status
+from redis_ha.provision import apply, plan
 from redis_ha.roles.guard import OLDER_DATA, REPLACED
 from tests.unit.builders import kinds
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake import connection
-from tests.unit.procedures.steps import finder, scraper
+from tests.unit.procedures.fake.world import Refused
+from tests.unit.procedures.steps import change_redis, finder, scraper, up
 
 NAMES = ("redis1", "redis2", "redis3")
 
@@ -50,10 +53,33 @@ def report(name, **fields):
     return change
 
 
-def crowd_sentinel(fake):
-    sentinel = fake.machine("redis2").running["sentinel"]
-    info = sentinel.info
-    sentinel.info = lambda: info() | {"connected_clients": 92, "maxclients": 100}
+def crowd(process):
+    """Give a server of redis2 most of the connections that `maxclients` allows by default."""
+
+    def change(fake):
+        server = fake.machine("redis2").running[process]
+        info = server.info
+        server.info = lambda: (
+            info()
+            | {
+                "connected_clients": 9200,
+                "maxclients": server.settings.get("maxclients", 10_000),
+            }
+        )
+
+    return change
+
+
+def fill(fake):
+    server, info = fake.master, fake.master.info
+    server.info = lambda: (
+        info()
+        | {
+            "used_memory": 300 << 20,
+            "maxmemory": server.settings["maxmemory"],
+            "maxmemory_policy": server.settings["maxmemory-policy"],
+        }
+    )
 
 
 def inventory(min_replicas=1, priority=100):
@@ -153,13 +179,9 @@ STATES = {
         {"server_error"},
         True,
     ),
-    "the master is full": (report("redis1", maxmemory=1, used_memory=2), {"memory"}, True),
-    "a Sentinel has many clients": (crowd_sentinel, {"many_clients"}, True),
-    "a Redis has many clients": (
-        report("redis2", connected_clients=80, maxclients=100),
-        {"many_clients"},
-        True,
-    ),
+    "the master is full": (fill, {"memory"}, True),
+    "a Sentinel has many clients": (crowd("sentinel"), {"many_clients"}, True),
+    "a Redis has many clients": (crowd("redis"), {"many_clients"}, True),
     "a proxy is full": (full_proxy, {"proxy_full"}, True),
     "an alarm": (alarm, {"replaced_data"}, True),
     "a cut file": (cut_file, {"cut_files"}, True),
@@ -202,6 +224,128 @@ def test_four_commands_agree(fake, monkeypatch, cause, expected, is_ready):
     monkeypatch.setattr(recover, "repair", lambda *_: None)  # `heal` has to see the same state
     monkeypatch.setattr(recover, "settle", lambda *_: raise_(CheckFailed("it has waited")))
     assert status.heal(fake.environment, fake.log).as_json(fake.environment) == record
+
+
+def edit(**settings):
+    def follow(fake):
+        change_redis(fake, **settings)
+        up(fake)
+
+    return follow
+
+
+def allow_more_sentinel_clients(fake):
+    fake.change(replace(fake.topology.sentinel, directives={"maxclients": 20_000}))
+    up(fake)
+
+
+def provision_guard(fake):
+    apply.provision(fake.environment, plan.with_dependencies("guard"), fake.on_step, fake.log)
+
+
+def upgrade(fake):
+    for machine in map(fake.machine, NAMES):
+        machine.version, machine.has_update = "8.2.0", machine.name != "redis2"
+    fake.upgrade()
+
+
+def finish_rotation(fake):
+    (application,) = fake.world.applications
+    application.login = "app", fake.environment.secrets["user_app"]
+    fake.sleep(600)
+    rotation.rotate(fake.environment, "", fake.on_step, fake.log)
+
+
+UP = "`./inv up`", up
+PROVISION = "`./inv provision`", lambda fake: fake.provision()
+ACKNOWLEDGE = (
+    "`./inv heal --acknowledge`",
+    lambda fake: status.heal(fake.environment, fake.log, acknowledge=True),
+)
+FIXES = {
+    "a replica is stopped": UP,
+    "all Redis are stopped": UP,
+    "a Sentinel is stopped": UP,
+    "two Sentinels are stopped": UP,
+    "the master's guard is stopped": ("`./inv provision.guard`", provision_guard),
+    "the set has older data": ACKNOWLEDGE,
+    "a wrong masterauth": PROVISION,
+    "too many replicas are needed": PROVISION,
+    "a setting is changed": PROVISION,
+    "a user is deleted only in memory": PROVISION,
+    "a setting differs": ("`redis.directives`", edit(directives={"maxclients": 5000})),
+    "Sentinel lacks a right": PROVISION,
+    "the other Sentinels lack a right": PROVISION,
+    "a newer replica": ("`./inv upgrade`", upgrade),
+    "the master is full": ("`redis.maxmemory`", edit(maxmemory="1gb")),
+    "a Sentinel has many clients": ("raise the limit", allow_more_sentinel_clients),
+    "a Redis has many clients": ("raise the limit", edit(directives={"maxclients": 20_000})),
+    "an alarm": ACKNOWLEDGE,
+    "an unfinished rotation": ("`./inv secrets.rotate`", finish_rotation),
+    "maintenance": (
+        "`./inv maintenance all off`",
+        lambda fake: maintenance.end(fake.environment, "all"),
+    ),
+    "writes need all nodes": ("lower that number", edit(min_replicas_to_write=1)),
+    "no replica has a priority": ("`priority` above 0", inventory()),
+}
+"""For each state: a part of its advice, and how an operator follows it."""
+NEEDS_A_PERSON = {
+    "a machine is off",
+    "only the master has a user",
+    "a clock is behind",
+    "a rewrite has failed",
+    "a cut file",
+}
+NEEDS_A_REAL_PROXY = {"a proxy is full"}
+
+
+def test_no_fix_is_forgotten():
+    assert STATES.keys() == {"healthy", *FIXES, *NEEDS_A_PERSON, *NEEDS_A_REAL_PROXY}
+
+
+def keep_writing(fake):
+    """Try a write after each change of the set. Return the keys that a replica confirms."""
+    react, confirmed = fake.world.react, set()
+
+    def write():
+        react()
+        key = f"write:{len(fake.events)}"
+        for server in fake.world.servers():
+            if server.role == "master" and server.paused_until_s <= fake.world.now_s:
+                with suppress(Refused):
+                    server.write(key, "value")
+        fake.world.settle()
+        copies = fake.keys()
+        if sum(key in copy for copy in copies) > 1:
+            confirmed.add(key)
+
+    fake.world.react = write
+    return confirmed
+
+
+@pytest.mark.parametrize("state", FIXES)
+def test_advice_ends_the_finding(fake, state):
+    (cause, *_), (advice, follow) = STATES[state], FIXES[state]
+    cause(fake)
+    fake.sleep(20)
+    assert any(advice in one.fix for one in status.read_status(fake.environment).found.findings)
+    confirmed = keep_writing(fake)
+    follow(fake)
+    fake.sleep(20)
+    fake.world.react()
+    assert [*map(str, status.read_status(fake.environment).found.findings)] == []
+    assert confirmed
+    copies = fake.keys()
+    assert [{*sets.KEYS, *confirmed} - copy.keys() for copy in copies] == [set()] * 3
+
+
+@pytest.mark.parametrize("setting", [{"maxmemory": "1gb"}, {"maxmemory_policy": "allkeys-lru"}])
+def test_full_master_takes_a_setting_after_its_replicas_and_keeps_running(fake, setting):
+    fill(fake)
+    edit(**setting)(fake)
+    changed = [event.split()[0] for event in fake.events if "CONFIG SET" in event]
+    assert (changed, fake.restarts()) == (["redis2", "redis3", "redis1"], [])
 
 
 def raise_(error):
