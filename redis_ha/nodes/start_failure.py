@@ -1,5 +1,6 @@
 """Find out from its log why a process is not running, and suggest a fix for known causes."""
 
+import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -32,8 +33,10 @@ SYSTEMD = re.compile(
     r"Main process|Control process)"
 )
 """Lines of systemd in the journal of a unit. The unit's own lines give the reason."""
+REFUSALS = (REFUSAL, "Sentinel must not start: ")
 DAMAGED_CONFIG = StartProblem(
-    r"Reading the configuration file|can't open config file|Sentinel config file .* not writable",
+    r"Reading the configuration file|can't open config file|Sentinel config file .* not writable|"
+    r"must not start: \S+\.conf has lost its",
     f"`{CMD} up` repairs a missing or damaged file; if you added the setting, correct it",
 )
 
@@ -94,6 +97,8 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
     ending = f"its log ends with: {line}" if line else "its log is empty"
     programs = {name: node.manual_command(name) for name in PROGRAMS}
     values = {**programs, "node": node.name, "root": node.path(""), "data": node.layout.data}
+    # The files of a local node belong to the current user.
+    values["owner"] = f"{os.getuid()}:{os.getgid()}" if values["root"] else node.layout.owner
     troubles = (*process.troubles, DAMAGED_CONFIG)
     fixes = filter(None, (trouble.fix_for(line, values) for trouble in troubles))
     return Diagnosis(
@@ -104,7 +109,7 @@ def start_reason(node: FailedNode, log: UnitLog, process: Process) -> Diagnosis:
 def relevant_line(lines: Sequence[str]) -> str:
     """Return the line at the end of a log that gives the reason; empty for an empty log."""
     lines = [line.strip() for line in lines if line.strip() and not SYSTEMD.match(line.strip())]
-    if lines and lines[-1].startswith(REFUSAL):  # all lines of Redis are from earlier starts
+    if lines and lines[-1].startswith(REFUSALS):  # all lines of the server are from earlier starts
         return lines[-1]
     starts = [n for n, line in enumerate(lines) if START in line or CONFIG_ERROR in line]
     last_run = lines[starts[-1] + 1 :] if starts else lines

@@ -23,8 +23,9 @@ class StartProblem:
     Args:
         pattern: a regular expression for the line in its log.
         fix: what to do. `{root}` is the directory that local nodes use as `/`, `{data}` is Redis's
-            data directory, and `{node}` is the node's name. A program's name expands to the command
-            that runs it on the node. Named groups of the pattern can be used as well.
+            data directory, `{owner}` its user and group, and `{node}` the node's name. A program's
+            name expands to the command that runs it on the node. Named groups of the pattern can be
+            used as well.
     """
 
     pattern: str

@@ -18,7 +18,7 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
-from redis_ha.templates import render
+from redis_ha.templates import read_source, render
 from redis_ha.values import (
     DECIMAL_UNITS,
     Contradiction,
@@ -98,6 +98,7 @@ UNITS = DEFAULT_LAYOUT.redis_units
 DROP_IN = DEFAULT_LAYOUT.drop_in_of(UNITS[0])
 """On a node, the folder has the real name of the unit."""
 DISK_SCRIPT = "redis/data-disk.sh"
+DEFAULT_BIND = re.compile(r"^\s*bind\s.*\*.*-::\*", re.MULTILINE | re.IGNORECASE)
 SHORTEST_LAG_S = 1
 """With this `min-replicas-max-lag`, Redis alone is quick enough to stop a cut-off master."""
 
@@ -263,9 +264,8 @@ DAMAGED_DATA = (
     ),
     StartProblem(
         r"(append|AOF|DB).*: Permission denied",
-        "if Redis was started by hand as root, `{chown} -R --from=root --reference={root}{data} "
-        "{root}{data}` on {node} gives the files back to Redis; "
-        f"then run `{CMD} up`",
+        "if only Redis uses that folder, `{chown} -R {owner} {root}{data}/` on {node} gives the "
+        f"files back to it; then run `{CMD} up`",
     ),
     StartProblem(
         r"must not start: (?P<file>.+) has half a transaction at byte (?P<byte>\d+)",
@@ -282,7 +282,7 @@ DAMAGED_DATA = (
         r"reading the append only file (?P<file>\S+\.incr\.aof)",
         f"if its disk was full, run `{CMD} up`, which can recover the writes. For other "
         f"damage, `{{redis-check-aof}} --fix {AOF}/{{file}}` on {{node}} truncates it at the "
-        f"damage, which loses all later writes; {COPY_AGAIN}",
+        f"damage, which loses all later writes, so copy the file first; {COPY_AGAIN}",
     ),
     StartProblem(
         r"in RDB reading|loading DB|RDB checksum|rdb file|reading the append only file",
@@ -301,6 +301,17 @@ def address_script(role: str) -> File:
     """Return the script with which the servers of a role wait for their address at boot."""
     path = f"{DEFAULT_LAYOUT.scripts}/{role}-address.sh"
     return File("redis/wait-address.sh", path, mode=0o755, only_machines=True, needed=is_own)
+
+
+def config_script(role: str, template: str) -> File:
+    """Return the script that keeps the servers of a role from starting with a damaged file."""
+    source, path = "redis/check-config.sh", f"{DEFAULT_LAYOUT.scripts}/{role}-config.sh"
+
+    def text(_: Any) -> str:
+        needs_bind = "no" if DEFAULT_BIND.search(read_source(template)) else "yes"
+        return read_source(source).replace("NEEDS_BIND=yes", f"NEEDS_BIND={needs_bind}")
+
+    return File(source, path, mode=0o755, only_machines=True, made=text, needed=is_own)
 
 
 def unit_hook(role: str, needed: Callable[[Any], bool] = in_all) -> File:
@@ -422,6 +433,7 @@ ROLE = Role(
         configuration("adopted/redis.conf.j2", is_adopted),
         *aof_repair.FILES,
         address_script(NAME),
+        config_script(NAME, "redis/redis.conf.j2"),
         unit_hook(NAME),
         File(DISK_SCRIPT, f"{DEFAULT_LAYOUT.scripts}/data-disk.sh", mode=0o755, only_machines=True),
         unit_of_instance(DEFAULT_LAYOUT.unit("server"), "redis.conf"),

@@ -276,6 +276,7 @@ ROLE = Role(
         redis.configuration("sentinel/redis-sentinel.conf.j2"),
         redis.configuration("adopted/sentinel.conf.j2", is_adopted),
         redis.address_script(NAME),
+        redis.config_script(NAME, "sentinel/redis-sentinel.conf.j2"),
         redis.unit_hook(NAME, is_own),
         *(redis.unit_of_instance(unit, config) for unit, config in UNIT_CONFIGS.items()),
         File(

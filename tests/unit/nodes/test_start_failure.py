@@ -179,7 +179,7 @@ def test_data_of_a_newer_server_are_not_damaged() -> None:
 def test_files_of_root_are_not_damaged(warnings: list[str]) -> None:
     node = Node(*(f"1:M {AT} # {warning}" for warning in warnings))
     fix = start_failure.start_reason(node, node, REDIS).fix
-    assert "`sudo chown -R --from=root --reference=/var/lib/redis /var/lib/redis` on redis2" in fix
+    assert "`sudo chown -R redis:redis /var/lib/redis/` on redis2" in fix
     assert ANEW not in fix
 
 
