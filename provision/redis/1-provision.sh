@@ -75,6 +75,7 @@ folders() {
 	wrong=$(wrong_folders "${wanted[@]}")
 	if [ -n "$wrong" ]; then
 		due folders || return 0
+		restore_link_target
 		while read -r folder; do
 			# shellcheck disable=SC2086  # words
 			make_folder $folder "$SET_ACCOUNT" "$SET_GROUP"
@@ -89,6 +90,20 @@ folders() {
 		result=changed
 	fi
 	report folders "$result"
+}
+
+# restore_link_target - create the missing target of a linked data folder, but only if it was deleted
+# under a running Redis. Otherwise its disk may be missing.
+restore_link_target() {
+	local real deleted
+	[[ -L $ROOT$SET_DATA && ! -e $ROOT$SET_DATA ]] || return 0
+	real=$(realpath -m "$ROOT$SET_DATA")
+	deleted=(-lname "$real (deleted)")
+	# In a sandbox, the folder was the root of a mount, and has lost its name
+	[ -n "$ROOT" ] || deleted=(-user "$SET_ACCOUNT" -lname '* (deleted)')
+	[ -n "$(find /proc/[0-9]*/cwd -maxdepth 0 "${deleted[@]}" 2>/dev/null)" ] ||
+		die "$SET_DATA is a link to $real, which is missing: mount its disk, or create that folder"
+	writing "$real" install -d "$real"
 }
 
 # unwritable_files - print the configuration files that their server does not own or cannot write
@@ -107,7 +122,7 @@ wrong_folders() {
 		if [ -n "$ROOT" ]; then
 			mode=700 user=$(id -un)
 		fi
-		[ "$(stat -c '%a %U' "$ROOT$path" 2>/dev/null)" = "$mode $user" ] || echo "$path $mode"
+		[ "$(stat -Lc '%a %U' "$ROOT$path" 2>/dev/null)" = "$mode $user" ] || echo "$path $mode"
 	done
 }
 

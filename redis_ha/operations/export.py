@@ -38,8 +38,8 @@ class _EmptyNode(SshNode):
     """A machine on which nothing is installed yet. It is never contacted."""
 
     def execute(self, command: Command) -> Result:
-        # It has no unit, version or VPN.
-        is_known = command.argv[0] in ("systemctl", "redis-server", "find")
+        # It has no unit, version, VPN or link.
+        is_known = command.argv[0] in ("systemctl", "redis-server", "find", "realpath")
         return Result(command.argv, 0 if is_known else 1, "")
 
     def read(self, *paths: str) -> dict[str, str | None]:

@@ -21,7 +21,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.facts import describe
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE, Tls, TlsPhase
-from redis_ha.provision import edited_templates, hooks
+from redis_ha.provision import edited_templates, hooks, linked_folders
 from redis_ha.roles.file import File
 from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.process import Process, Processes
@@ -317,7 +317,13 @@ def read_files(
         )
         for target in targets
     )
-    return [_with_former_names(environment, node, file) for file in files]
+    return [_with_former_names(environment, node, _with_current_dir(node, file)) for file in files]
+
+
+def _with_current_dir(node: Node, file: NodeFile) -> NodeFile:
+    if not file.is_managed:
+        return file
+    return replace(file, text=linked_folders.with_current_dir(node, file.text, file.current))
 
 
 def _with_former_names(environment: Environment, node: Node, file: NodeFile) -> NodeFile:

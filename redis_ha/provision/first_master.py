@@ -124,7 +124,7 @@ def _changed_s(node: Node, folder: str, *notes: str) -> dict[str, float]:
     excluded = (*names, "-o", "-path", f"{folder}/{stored_data.UPLOAD_FOLDER}")
     paths = (word for note in notes for word in ("-o", "-path", note))
     wanted = ("(", "-name", "*.rdb", "-o", "-name", "*.aof", *paths, ")", "-size", "+0")
-    find = ("find", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")
+    find = ("find", "-H", folder, *notes, "-maxdepth", "2", "(", *excluded, ")", "-prune", "-o")
     lines = facts.listing(node, *find, *wanted, "-printf", r"%C@ %p\n")
     return {path: float(at_s) for at_s, path in (line.split(" ", 1) for line in lines)}
 

@@ -11,7 +11,7 @@ from redis_ha.errors import NotApplicable, ServerRefused, Unreachable
 from redis_ha.guard import mark
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision import hooks
+from redis_ha.provision import hooks, linked_folders
 from redis_ha.provision.files import NodeFile
 from redis_ha.roles.guard import OLD_NOTE, STATE
 from redis_ha.roles.layout import DEFAULT_LAYOUT
@@ -43,12 +43,18 @@ SENTINEL_RIGHTS = (
 )
 
 
+@hooks.FACTS.offer
+def facts(environment: Environment, node: Node) -> dict[str, str | None]:
+    """Return the real data folder, which the guard's sandbox has to admit."""
+    del environment
+    return linked_folders.read_facts(node)
+
+
 @hooks.VARIABLES.offer
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
-    """Return the servers (preferred master first), the Sentinels, and the guard's directory."""
-    del files
+    """Return the servers (preferred master first), the Sentinels, and the guard's folders."""
     servers = sorted(environment.redis_nodes, key=lambda node: node.spec.priority)
     return {
         "servers": [server.address for server in servers],
@@ -58,6 +64,7 @@ def variables(
             for port in node.spec.sentinels
         ],
         "state": node.path(STATE),
+        "real_data": files.get(linked_folders.REAL_DATA) or node.layout.data,
     }
 
 

@@ -2,13 +2,12 @@
 
 import re
 from collections.abc import Mapping
-from functools import cache
+from dataclasses import replace
 
 from redis_ha.nodes import Node, unit_files
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.facts import describe
-from redis_ha.provision import buffers, hooks
-from redis_ha.roles.file import UNITS
+from redis_ha.provision import buffers, hooks, linked_folders, vpns
 from redis_ha.roles.redis import NAME
 
 UNIT = "unit"
@@ -16,45 +15,35 @@ UNIT = "unit"
 DROP_IN_HEADER = re.compile(r"^# /\S+\.d/(\S+\.conf)$", re.MULTILINE)
 """`systemctl cat` prints this line before each drop-in."""
 VPNS = "vpns"
-"""The name of the fact that lists the enabled instances of `VPN_TEMPLATES`."""
-VPN_TEMPLATES = r"(wg-quick|openvpn|openvpn-client|openvpn-server|tinc|nebula|innernet)@.+\.service"
-"""`After=` takes no patterns, so each instance has to be named."""
-VPN_SERVICES = (
-    *("wg-quick@wg0", "tailscaled", "zerotier-one", "netbird", "nebula"),
-    *("strongswan", "strongswan-starter", "ipsec"),
-)
+"""The name of the fact that lists the units of VPNs."""
 
 
 @hooks.FACTS.offer
 def facts(environment: Environment, node: Node) -> dict[str, str | None]:
-    """Return the unit of a machine's Redis and its VPNs, which only the hand-over needs."""
+    """Return a machine's real data folder, and for the hand-over its VPNs and Redis's unit."""
+    folders = linked_folders.read_facts(node)
     if not (node.is_machine and environment.topology.sentinel.handover):
-        return {}
+        return folders
     unit = unit_files.real_name(node, node.processes.named(NAME))
     # There is no unit before Redis is installed.
-    return {
+    return folders | {
         UNIT: describe(node, "systemctl", "cat", unit, absent="No files found", sudo=True) or "",
-        VPNS: _enabled_vpns(node),  # type: ignore[arg-type]
+        VPNS: " ".join(vpns.units(environment, node)),
     }
-
-
-@cache
-def _enabled_vpns(node: Node) -> str:
-    pattern = ("-regextype", "posix-extended", "-regex", rf".*\.wants/{VPN_TEMPLATES}")
-    return node.run("find", UNITS, *pattern, "-printf", r"%f\n", sudo=True).stdout
 
 
 @hooks.VARIABLES.offer
 def variables(
     environment: Environment, node: Node, files: Mapping[str, str | None]
 ) -> Mapping[str, object]:
-    """Return the VPNs, the unit's stop commands, the append-only files, and the replicas' limit."""
+    """Return the unit's order and stop commands, the append-only files, and the replicas' limit."""
     # systemd reads quotes as Redis does, but it expands specifiers and variables.
     names = " ".join(environment.topology.redis.aof_names).replace("%", "%%").replace("$", "$$")
     config = files.get(node.processes.named(NAME).config) or ""
-    vpns = {*(f"{name}.service" for name in VPN_SERVICES), *(files.get(VPNS) or "").split()}
+    linked = replace(node.layout, data=files.get(linked_folders.REAL_DATA) or node.layout.data)
     return {
-        "vpn_units": sorted(vpns),
+        "vpn_units": sorted((files.get(VPNS) or "").split() or vpns.COMMON_UNITS),
+        "data_mounts": [*dict.fromkeys([*node.layout.data_mounts, *linked.data_mounts])],
         "replica_limit": buffers.limit_line(environment.topology.redis, config),
         "stop_commands": stop_commands(files.get(UNIT) or "", node.layout.drop_in),
         "aof_names": names,

@@ -96,6 +96,8 @@ class FakeNode(Node):
         match command.argv:
             case ["bash", "-s", "report", folder, *_]:  # data-disk.sh
                 return [f"{self.machine.disk_fault} {folder}"] if self.machine.disk_fault else []
+            case ["bash", "-s", "--", *_]:  # hazards.sh
+                return []
             case ["env", _, "ip", *_]:
                 peers = command.stdin.split()[2::3]
                 return [f"{peer} dev eth0 src {self.machine.source} uid 0" for peer in peers]
@@ -144,12 +146,12 @@ class FakeNode(Node):
                 return ["1"]
             case ["df", "-B1M", "--output=avail", _]:
                 return ["Avail", str(machine.free_mib)]
-            case ["ls", "-d", folder]:
+            case ["ls", "-d", folder] | ["realpath", "-m", folder]:
                 return [folder]
             case ["ls", folder] | ["ls", "-A", folder]:
                 paths = (path.removeprefix(f"{folder}/") for path in machine.below(folder))
                 return sorted({path.partition("/")[0] for path in paths})
-            case ["find", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
+            case ["find", "-H", folder, note, old_note, "-maxdepth", "2", *_] if folder == DATA:
                 return self._data_files(note, old_note)
             case ["find", _, "-maxdepth", "2", "-type", "f", "(", "-name", "*.cut", *_]:
                 return [path for path in machine.below(DATA) if path.endswith(".cut")]
@@ -166,6 +168,8 @@ class FakeNode(Node):
                 return machine.unwritable
             case ["true"] | ["test", "-x", "/usr/bin/redis-server"]:
                 return []
+            case ["test", path, "-ef", other]:
+                return _succeeds_if(path == other)  # it has no links
             case ["test", "-e", path]:
                 return _succeeds_if(machine.below(path))
             case ["nft", "list", "table", *_]:
