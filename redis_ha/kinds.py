@@ -79,6 +79,9 @@ class Kind(StrEnum):
     )
     UNMOUNTED_DISK = "unmounted_disk", SERVICE, "a data disk is configured, but not mounted", SSH
     HIDDEN_FILES = "hidden_files", SERVICE, "a mount hides the files of a running Redis", SSH
+    LOST_FOLDER = "lost_folder", SERVICE, "the data folder of a running Redis was deleted", SECRETS
+    MOVED_FOLDER = "moved_folder", SERVICE, "a data folder was renamed, or has lost its link", SSH
+    GUARD_FILES = "guard_files", SERVICE, "a guard cannot write its files", SSH
     FEW_REPLICAS = "few_replicas", SERVICE, "too few replicas are in sync for a write"
     WAITS_FOR_COPY = "waits_for_copy", SERVICE, "writes wait for a replica's full sync"
     MIN_REPLICAS = (
@@ -227,6 +230,7 @@ class Kind(StrEnum):
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
     CUT_FILES = "cut_files", WARNING, "a repair at startup removed writes, and saved them", SSH
     TEMPORARY_FILES = "temporary_files", WARNING, "a killed Redis has left temporary files", SSH
+    PURGE_THREAT = "purge_threat", WARNING, "purging `redis-tools` would delete Valkey's data", SSH
     NOT_ENABLED = "not_enabled", WARNING, "a running service would not start at boot", SSH
     FOREIGN_UNIT = "foreign_unit", WARNING, "a handwritten unit replaces that of the package", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH

@@ -3,18 +3,27 @@
 # units stay disabled. To be sourced; needs role.sh.
 
 PACKAGE_UNITS=/lib/systemd/system
+LINKED_PROGRAMS=(sentinel cli benchmark check-rdb check-aof server)
 
 # link_valkey - the server comes last, so that an interrupted run starts again
 link_valkey() {
 	local name
-	for name in sentinel cli benchmark check-rdb check-aof server; do
+	for name in "${LINKED_PROGRAMS[@]}"; do
 		[ -e "$PROGRAM_FOLDER/redis-$name" ] || quietly ln -sf "valkey-$name" "$PROGRAM_FOLDER/redis-$name"
+	done
+}
+
+# has_links - removing the package redis-tools deletes four of them
+has_links() {
+	local name
+	for name in "${LINKED_PROGRAMS[@]}"; do
+		[[ -e $PROGRAM_FOLDER/redis-$name || -L $PROGRAM_FOLDER/redis-$name ]] || return 1
 	done
 }
 
 # name_debian_valkey - a named set has units of its own, and needs only the links
 name_debian_valkey() {
-	if runs_valkey && [[ -n $SET_INSTANCE || -e $UNIT_FOLDER/redis-server.service ]]; then
+	if runs_valkey && has_links && [[ -n $SET_INSTANCE || -e $UNIT_FOLDER/redis-server.service ]]; then
 		report valkey ok
 		return
 	fi

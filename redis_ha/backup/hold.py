@@ -1,6 +1,7 @@
 """Make the nodes hold the files of an undo until it is finished. `held_files` does the work."""
 
 import json
+import shlex
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -147,7 +148,7 @@ def notes(environment: Environment) -> list[str]:
         )
         text = (
             f"an unfinished undo holds append-only files in {files.folder}; {way_on}, and "
-            f"`rm -r {files.folder}` there releases them"
+            f"`rm -r {shlex.quote(files.folder)}` there releases them"
         )
         nodes.setdefault(text, []).append(files.node)
     return [f"{', '.join(names)}: {text}" for text, names in nodes.items()]

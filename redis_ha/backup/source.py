@@ -56,7 +56,8 @@ TEMPORARY_PLACES = ("/tmp", "/var/tmp")  # noqa: S108 - the names are random
 NEWER_S = 60
 """A server that stops writes both kinds of files within this time."""
 SETTINGS_THAT_HELP = {
-    r"module|[Uu]nknown command": "load the module with `loadmodule` in `redis.directives`",
+    r"module|[Uu]nknown command": "install the module on each node, add `loadmodule PATH` to its "
+    f"redis.conf, and run `{CMD} restart --rolling`",
     r"format version": "install a server that reads this format; Valkey tries newer formats with "
     '`rdb-version-check = "relaxed"` in `redis.directives`',
     r"more (than \d+ )?databases": "raise `redis.databases`",

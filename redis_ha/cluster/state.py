@@ -143,6 +143,11 @@ class RedisState:
         return self.role == "down"
 
     @property
+    def has_lost_folder(self) -> bool:
+        """Return True if its data folder was deleted while it was running."""
+        return self.settings.get("dir") == ""
+
+    @property
     def has_error(self) -> bool:
         """Return True if it does not answer, or refuses commands from clients or Sentinels."""
         return self.is_down or self.refusal is not None

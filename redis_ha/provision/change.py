@@ -21,6 +21,7 @@ from redis_ha.provision import (
     guard,
     inventory_changes,
     live_settings,
+    lost_folders,
     records,
     repair,
     rollout,
@@ -78,6 +79,8 @@ def make_change(run: ScriptRun, change: CheckedChange, *, admits: bool = True) -
         admits: wait until the guards have a master. The Sentinels may then need other files.
     """
     _record_start(run, change)
+    if rescued := lost_folders.rescue(run, change.snapshot, change.files, change.choice.master):
+        change = plan_change(run, rescued)
     for attempt in count():
         change = _change_live(run, change)
         snapshot = _changed_state(run, change) if attempt < gate.ATTEMPTS else None

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Literal
 
 from redis_ha import state
+from redis_ha.cluster.judging.folder_hazards import SAFE_REMOVAL
 from redis_ha.cluster.reading.config_file import has_tls
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import (
@@ -163,13 +164,25 @@ def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
             return WrongMachine(problem, node=node.name, fix="give this set machines of its own")
         case ["product", *reason]:
             problem = f"{' '.join(reason)}; nothing was changed"
-            fix = "correct that, or remove `redis.product` (docs/reference/servers.md#valkey)"
-            return WrongMachine(problem, node=node.name, fix=fix)
+            return WrongMachine(problem, node=node.name, fix=_product_fix(node, problem))
         case ["unwritable", folder, *reason]:
             return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
         case ["clock", time_s] if abs(int(time_s) - now_s) > MAX_CLOCK_SKEW_S:
             return CheckFailed(f"{node.name}: {_clock_text(int(time_s) - now_s)}")
     return None
+
+
+def _product_fix(node: Node, problem: str) -> str:
+    """Return what to do on a machine that has the other product, or cannot install Valkey."""
+    if "packages" not in problem:
+        return "add a repository, or remove `redis.product` (docs/reference/servers.md#valkey)"
+    other = "valkey" if node.layout.product == REDIS else REDIS
+    removal = SAFE_REMOVAL if other == REDIS else "sudo apt-get remove valkey-tools"
+    return (
+        f"if a server of {other.title()} is in use there, remove `redis.product`. Otherwise run "
+        f"`{removal}` (Enterprise Linux: `sudo dnf remove {other}`), and `{CMD} up`. Do not purge "
+        "the packages, which would delete the data"
+    )
 
 
 def _check_flags(environment: Environment, node: Node) -> tuple[str, ...]:

@@ -64,7 +64,8 @@ def conflicts(
         yield Diagnosis(
             f"another Redis ({instance}) {usage}",
             node=node.name,
-            fix=f"nothing was changed: give that instance {fix}, or remove it",
+            fix=f"nothing was changed: give that instance {fix}, or disable it and move its "
+            "configuration away; do not purge its package, which would delete the data of both",
         )
 
 

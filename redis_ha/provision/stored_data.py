@@ -50,7 +50,7 @@ def close_gaps(run: ScriptRun, snapshot: Snapshot) -> None:
     def close(node: Node) -> None:
         if servers[node.name].is_down:
             _leave_gap_notice(run, node)
-        elif _repair_files(run, node):
+        elif servers[node.name].has_lost_folder or _repair_files(run, node):
             return
         elif _has_gaps(run, node, servers[node.name].settings):
             run.step(node, DAMAGE_STEP, partial(gaps.close, run.environment, node, run.log))

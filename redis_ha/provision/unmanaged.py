@@ -35,7 +35,7 @@ def unmanaged_names(file: NodeFile, running: UserSource) -> Iterator[str]:
     for line, key in zip(file.unmanaged, keys, strict=True):
         if key and not (key[0] == "sentinel" and masters & {*key[2:]}):
             yield _display_name(line, key)
-    for line in _memory_users(file, running):
+    for line in memory_users(file, running):
         key = config_file.read_line(line)
         if key not in keys:
             name = " ".join(key or ())
@@ -48,7 +48,7 @@ def _display_name(line: str, key: Key) -> str:
     return " ".join(key) if config_file.SECRET.search(" ".join(key)) else line
 
 
-def _memory_users(file: NodeFile, running: UserSource) -> tuple[str, ...]:
+def memory_users(file: NodeFile, running: UserSource) -> tuple[str, ...]:
     """Return the unmanaged users of the running server; none if it has an ACL file."""
     process = file.target.process
     if process is None or not file.target.file.is_rewritten or acl.acl_file(file.current or ""):

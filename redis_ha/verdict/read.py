@@ -9,6 +9,7 @@ from typing import cast
 from redis_ha.cluster.judging import (
     data_disks,
     existing,
+    folder_hazards,
     guards,
     health,
     memory,
@@ -164,6 +165,7 @@ def _judge_nodes(environment: Environment, read_snapshot: Callable[[], Snapshot]
         files = pool.submit(processes.diagnose_files, environment)
         checks = [files, pool.submit(changes.diagnose_leftovers, environment)]
         checks.append(pool.submit(stray_files.diagnose, environment))
+        checks.append(pool.submit(folder_hazards.diagnose, environment))
         checks.append(pool.submit(units.diagnose, environment))
         checks.append(pool.submit(shared_machines.diagnose, environment))
         checks.append(pool.submit(programs.diagnose, environment))

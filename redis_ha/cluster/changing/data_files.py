@@ -11,7 +11,13 @@ import redis
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.judging.data_disks import find_fault
-from redis_ha.cluster.judging.storage import DAMAGE, FREE_SPACE, reported_damage, rewrite_shortage
+from redis_ha.cluster.judging.storage import (
+    DAMAGE,
+    FREE_SPACE,
+    lost_folder,
+    reported_damage,
+    rewrite_shortage,
+)
 from redis_ha.cluster.reading.client import ignoring_refusal, redis_client, send
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
@@ -84,6 +90,13 @@ def find_damage(client: redis.Redis, node: Node) -> str:
     return ""
 
 
+def has_lost_folder(client: redis.Redis) -> bool:
+    """Return True if a Redis reports that its working directory was deleted."""
+    with suppress(redis.ResponseError):
+        return client.config_get("dir") == {"dir": ""}
+    return False
+
+
 def _is_hidden(node: Node) -> bool:
     """Return True if a mount hides the files. Those that it shows only seem damaged."""
     with suppress(Unreachable):
@@ -99,6 +112,8 @@ def repair(client: redis.Redis, node: Node, damage: str, log: Log) -> None:
         CheckFailed: they are still damaged, so Redis must keep running.
     """
     try:
+        if has_lost_folder(client):
+            raise CheckFailed(lost_folder(node.name))
         _wait_written(client, node, REWRITE)
         if not find_damage(client, node):
             return

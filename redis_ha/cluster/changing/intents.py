@@ -46,6 +46,7 @@ class Intent(StrEnum):
     ROLLING = "a rolling change"
     REPAIR = "a rolling change of an incomplete set"
     RECOVERY = "a rolling change without the operator's login"
+    RESCUE = "a rolling restart of servers that have lost their data folder"
     IN_PLACE = "a restart in place"
     REPAIR_IN_PLACE = "a restart in place of an incomplete set"
     RESTART_ALL = "a restart of all servers"
@@ -63,6 +64,7 @@ STEPS = {
     Intent.ROLLING: Steps(switches_over=True),
     Intent.REPAIR: Steps(switches_over=True, is_repair=True, may_stay_broken=True),
     Intent.RECOVERY: Steps(saving=Saving.SETTINGS, hands_over=True, is_repair=True),
+    Intent.RESCUE: Steps(saving=Saving.SETTINGS, switches_over=True),
     Intent.IN_PLACE: Steps(needs_own_data=True),
     Intent.REPAIR_IN_PLACE: Steps(needs_own_data=True, is_repair=True, may_stay_broken=True),
     Intent.RESTART_ALL: Steps(needs_own_data=True, keeps_master=True),

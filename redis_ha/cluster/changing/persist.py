@@ -143,7 +143,8 @@ def save_role(environment: Environment, saved: Mapping[str, SavedSettings]) -> N
             rewrite_config(client, settings.differing, node)
         restore_unread_lines(node, _config_path(node), settings.file)
 
-    for_each(environment.redis_nodes, save)
+    # A file may have been deleted with its folder. `up` then writes a new one.
+    for_each([node for node in environment.redis_nodes if saved[node.name].file.text], save)
 
 
 def read_config_files(node: Node, path: str) -> ConfigFile:
@@ -199,11 +200,18 @@ def rewrite_config(client: redis.Redis, differing: ConfigDrift, node: Node) -> N
     for name, (_, memory_value) in differing.items():
         send(pipeline, "CONFIG", "SET", name, memory_value)
     # Settings that need a restart refuse CONFIG SET. The rewrite saves their value in memory.
-    reply = pipeline.execute(raise_on_error=False)[len(differing)]
-    if isinstance(reply, Exception):
-        if REWRITE_ERROR in str(reply):
-            raise Unwritable(node.name, _config_path(node), str(reply))
+    try:
+        reply = pipeline.execute(raise_on_error=False)[len(differing)]
+    except redis.OutOfMemoryError:
+        # A full server refuses any transaction. `restore_unread_lines` corrects its file.
+        rewrite_config(client, {}, node)
+        return
+    if not isinstance(reply, Exception):
+        return
+    if REWRITE_ERROR not in str(reply):
         raise reply
+    if not data_files.has_lost_folder(client):  # otherwise `up` writes the file before its restart
+        raise Unwritable(node.name, _config_path(node), str(reply))
 
 
 @dataclass(frozen=True)
@@ -363,7 +371,13 @@ def _save_sentinel(server: ServerConfig, log: Log) -> Iterator[str]:
     yield from _save_users(server)
     has_changed = server.deleted or acl.rewrite_users(server.file.text, server.users)
     if not acl.acl_file(server.file.text) and has_changed:
-        send(server.client, "SENTINEL", "FLUSHCONFIG")
+        try:
+            send(server.client, "SENTINEL", "FLUSHCONFIG")
+        except redis.ResponseError:
+            if server.file.text:
+                raise
+            # Its sandbox admits it to a new folder only after a restart.
+            log(f"{server.name} cannot replace its deleted file; {NOT_SAVED}")
         yield from _added_names(server)
     _report_deleted(server, log)
 

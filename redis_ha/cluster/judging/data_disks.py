@@ -13,7 +13,7 @@ from redis_ha.roles.redis import DISK_SCRIPT
 from redis_ha.templates import read_source
 
 SCRIPT_S = 60
-SYMPTOMS = (Kind.DAMAGED_FILES, Kind.START)
+SYMPTOMS = (Kind.DAMAGED_FILES, Kind.GUARD_FILES, Kind.START)
 """These findings would give wrong advice for such a node."""
 
 

@@ -32,9 +32,21 @@ def diagnose(snapshot: Snapshot, reports: Mapping[str, Report]) -> Iterator[Diag
     """Yield the findings about files and disks. They come first, because they cause others."""
     yield from full_disks(snapshot, reports)
     for node in snapshot.nodes:
-        if report := reports.get(node.name):
+        if node.has_lost_folder:
+            yield lost_folder(node.name)
+        elif report := reports.get(node.name):
             yield from _damaged_files(node, report)
             yield from _low_disk(node, report, snapshot)
+
+
+def lost_folder(name: str) -> Diagnosis:
+    """Return the problem of a node whose Redis can write no file until it restarts."""
+    return Diagnosis(
+        "the data folder was deleted, so this Redis has its data only in memory",
+        node=name,
+        fix=f"do not restart Redis or its machine: `{CMD} up` gets the data back to the disk",
+        kind=Kind.LOST_FOLDER,
+    )
 
 
 def reported_damage(info: Info, report: Report) -> str:

@@ -12,10 +12,11 @@ from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.wait import wait_until
 from tests.servers import SERVERS
+from tests.suites.support import advice
 from tests.suites.support.local_set import started
 from tests.suites.support.writes_under_load import under_load
 
-NETWORK = 205
+NETWORK, FULL_NETWORK = 205, 130
 SESSIONS = [f"session:{number}" for number in range(2000)]
 TABLES = '[redis]\nmaxmemory = "24mb"\ndatabases = 64\n'
 SERVER_CASES = [
@@ -125,3 +126,31 @@ def test_lower_limit_evicts_only_with_its_flag(nodes):
         nodes.run("up", "--evict")
     with master(nodes) as client:
         wait_until(lambda: client.info()["evicted_keys"], what="evictions", timeout_s=30)
+
+
+@pytest.mark.parametrize("task", ["up", pytest.param("provision", marks=pytest.mark.night)])
+@pytest.mark.parametrize("server", SERVER_CASES)
+def test_full_set_takes_more_memory_and_another_policy(tmp_path, server, task):
+    if server:
+        server.provide()
+    tables = '[redis]\nmaxmemory = "16mb"\nmaxmemory_policy = "noeviction"\n'
+    with started(tmp_path / "full.toml", FULL_NETWORK, tables, server and server.variables) as full:
+        for old, new in (("16mb", "32mb"), ("noeviction", "allkeys-lru")):
+            advice.check_full_set_takes(full.inv, full.environment, task, old, new)
+
+
+@pytest.mark.night
+def test_full_set_takes_more_memory_beside_a_change_that_needs_a_restart(tmp_path):
+    with started(tmp_path / "full.toml", FULL_NETWORK, TABLES) as full:
+        advice.fill(full.environment)
+        with edited(full, '"24mb"\ndatabases = 64', '"48mb"\ndatabases = 65'):
+            assert "switched the master" in full.run("up").err
+            assert full.run("status", "--json").record["warnings"] == []
+
+
+@pytest.mark.night
+def test_set_that_a_runtime_limit_has_filled_takes_a_new_one(tmp_path):
+    with started(tmp_path / "full.toml", FULL_NETWORK, TABLES) as full:
+        with master(full) as client:
+            client.config_set("maxmemory", "12mb")
+        advice.check_full_set_takes(full.inv, full.environment, "up", "24mb", "48mb")

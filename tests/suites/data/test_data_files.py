@@ -22,10 +22,12 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send, with_long_timeout
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.guard import disk
+from redis_ha.provision import first_master
 from redis_ha.provision.files import DATA
 from redis_ha.text import MIB
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.servers import SERVERS
+from tests.suites.support import advice
 from tests.suites.support.local_set import started
 from tests.suites.support.small_disks import small_disks
 
@@ -338,3 +340,31 @@ def test_rewrites_and_full_syncs_raise_no_false_warning(tmp_path, request, serve
     assert found == {}
     assert syncs - 2 >= duration_s / 60
     assert rewrites >= duration_s / 10
+
+
+@pytest.mark.parametrize("server", [pytest.param(None, id="this machine"), *EVERY_SERVER])
+def test_up_rescues_the_data_of_deleted_folders(tmp_path, server):
+    with running(tmp_path, server) as nodes, advice.losing_no_write(nodes.environment):
+        for node in nodes.environment.redis_nodes:
+            shutil.rmtree(node.path(DATA))
+        advice.check_lost_folders(nodes.inv, nodes.environment)
+        nodes.run("restart")  # now the data come from the files
+
+
+@night
+@pytest.mark.parametrize("role", ["masters", "replicas"])
+def test_up_restarts_only_the_node_whose_folder_was_moved_to_another_disk(tmp_path, role):
+    with running(tmp_path, None) as nodes, advice.losing_no_write(nodes.environment):
+        before = wait.wait_healthy(nodes.environment)
+        name = getattr(before, role)[0].name
+        folder = Path(nodes.environment.node(name).path(DATA))
+        shutil.copytree(folder, tmp_path / "disk")
+        shutil.rmtree(folder)
+        folder.symlink_to(tmp_path / "disk")
+        nodes.run("up")
+        nodes.run("switchover")
+        assert " 0 changed" in nodes.run("provision").out
+        run_ids = {node.info["run_id"] for node in before.nodes}
+        after = wait.wait_healthy(nodes.environment).nodes
+        assert [node.name for node in after if node.info["run_id"] not in run_ids] == [name]
+        assert first_master.read_stored(nodes.environment, nodes.environment.node(name)).exists

@@ -12,7 +12,7 @@ from redis_ha.nodes.environment import opened
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.contract.inv import COMMAND
 from tests.manual.reader import blocks, steps
-from tests.suites.support import FILES, undo
+from tests.suites.support import FILES, advice, undo
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import (
     NAME,
@@ -37,6 +37,16 @@ tls = true
 FIREWALL = 'allow_from = ["{prefix}.1"]\n'
 COPY = "/usr/bin/cp -a"
 """The `cp -a` of Debian's Rust coreutils does not keep the owner of subfolders."""
+MOVE_BEHIND_LINK = f"""
+systemctl stop redis-server redis-guard
+{COPY} /var/lib/redis /srv/linked
+while mountpoint -q /var/lib/redis; do umount /var/lib/redis; done
+: >/etc/fstab
+rm -r /var/lib/redis
+ln -s /srv/linked /var/lib/redis
+systemctl daemon-reload
+systemctl start redis-server
+"""
 TRAITS = {
     "server1": ("vpn {prefix}.111", "late_disk", "hardening"),
     "server2": (
@@ -118,16 +128,37 @@ def test_reboot_loses_no_write(inv, machines, writer, names):
 
 def test_failover_backup_and_undo(inv, environment, tmp_path):
     succeeded(inv("failover", "--confirm", NAME, "--load", "0.2"))
+    back_up_and_undo(inv, environment, tmp_path)
+
+
+def back_up_and_undo(inv, environment, tmp_path):
     undo.wait_for_history(environment)
+    known = {deletion["id"] for deletion in inv("history", "--json").record["deletions"]}
     with undo.master(environment) as client:
         client.mset(undo.OLD)
         assert "warning" not in succeeded(inv("backup", "--to", str(tmp_path))).err
         client.flushdb()
     deletions = inv("history", "--json").record["deletions"]
-    (flush,) = (deletion for deletion in deletions if deletion["command"] == "FLUSHDB")
+    flushes = (deletion for deletion in deletions if deletion["command"] == "FLUSHDB")
+    (flush,) = (deletion for deletion in flushes if deletion["id"] not in known)
     succeeded(inv("restore", "--without", flush["id"], "--yes"))
     with undo.master(environment) as client:
         assert {*undo.OLD} <= {*client.keys()}
+
+
+@pytest.mark.parametrize(("process", "unit"), [("sentinel", "sentinel"), ("redis", "server")])
+def test_empty_configuration_opens_no_port(inv, machines, writer, process, unit):
+    path, unit = f"/etc/redis/{process}.conf", f"redis-{unit}"
+    shell(machines, f"systemctl kill -s STOP {unit}; : >{path}; systemctl kill -s KILL {unit}")
+    assert "up` repairs" in advice.finding(inv, f"{path} has lost its address")
+    assert not re.search(r"(\*|0\.0\.0\.0):2?6379", shell(machines, "ss -ltn"))
+    succeeded(inv("up"))
+
+
+def test_advised_chown_gives_the_files_back(inv, machines, writer):
+    shell(machines, "systemctl stop redis-server; chown -R 1234:1234 /var/lib/redis/")
+    shell(machines, advice.node_command(inv("up").error))
+    succeeded(inv("up"))
 
 
 def test_rules_that_would_block_a_peer_are_reverted(inv, machines, prefix):
@@ -187,3 +218,25 @@ def test_manual_finds_the_keys_in_hidden_files(inv, machines, tmp_path):
         f"{below_mount}; ls /var/tmp/hidden/appendonlydir; mountpoint /var/lib/redis",
         "server2",
     )
+
+
+def test_linked_data_folder_keeps_the_history_and_needs_no_restart(
+    inv, machines, environment, tmp_path
+):
+    with advice.losing_no_write(environment):
+        for name in SERVERS:
+            shell(machines, MOVE_BEHIND_LINK, name)
+            wait_for_status(inv, "the guard cannot write /var/lib/redis")
+        succeeded(inv("switchover"))
+        processes = undo.run_ids(environment)
+        succeeded(inv("up"))
+        wait_for_status(inv)
+        assert " 0 changed" in succeeded(inv("provision")).out
+        assert undo.run_ids(environment) == processes
+    back_up_and_undo(inv, environment, tmp_path)
+
+
+def test_up_rescues_the_data_of_deleted_folders(inv, machines, environment, writer):
+    for name in SERVERS:
+        shell(machines, "rm -r /srv/linked", name)
+    advice.check_lost_folders(inv, environment)

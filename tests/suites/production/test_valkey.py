@@ -5,7 +5,9 @@ import shutil
 import pytest
 
 from redis_ha import state
+from redis_ha.nodes.environment import opened
 from tests.contract.inv import Inv
+from tests.suites.support import advice
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import (
     NAME,
@@ -81,6 +83,31 @@ def test_backup_is_restored(inv, tmp_path):
     file = succeeded(inv("backup", "--to", str(tmp_path), "--json")).record["path"]
     succeeded(inv("connect", "--", "DEL", "cart"))
     succeeded(inv("restore", file, "--yes"))
+    assert has_cart(inv)
+
+
+@pytest.fixture
+def environment(inv):
+    with opened(str(inv.inventory), "hosts") as environment:
+        yield environment
+
+
+def test_advised_removal_of_redis_tools_makes_a_purge_harmless(inv, machines, environment):
+    with advice.losing_no_write(environment):
+        shell(machines, "apt-get -qq install redis-tools")
+        removal = advice.node_command(advice.finding(inv, "redis3: a purge of the package"))
+        assert removal in inv("up").error
+        shell(machines, f"yes | {removal}; apt-get -qq purge redis-tools")
+        assert "lost its data folder" not in succeeded(inv("up")).err
+    assert shell(machines, "readlink /usr/bin/redis-cli").strip() == "valkey-cli"
+    assert wait_for_status(inv)["warnings"] == []
+
+
+def test_up_rescues_the_data_after_a_purge_on_all_machines(inv, machines, environment):
+    with advice.losing_no_write(environment):
+        for name in ("server1", "server2", "server3"):
+            shell(machines, "apt-get -qq install redis-tools; apt-get -qq purge redis-tools", name)
+        advice.check_lost_folders(inv, environment)
     assert has_cart(inv)
 
 

@@ -19,6 +19,9 @@ class Pipeline:
         self.commands: list[tuple[str, ...]] = []
         self._answer = answer
 
+    def config_get(self, name):
+        return {name: "/var/lib/redis"}
+
     def pipeline(self, **_: object) -> "Pipeline":
         return self
 

@@ -1,0 +1,42 @@
+#!/usr/bin/env bats
+# shellcheck disable=SC2016  # variables of stubs
+# provision/redis/hazards.sh with stubs. The suites `valkey` and `server_shapes` have real machines.
+
+load stubs
+
+setup() {
+	use_stubs
+	export HAZARDS_ROOT=$BATS_TEST_TMPDIR
+	stub systemctl 'echo 7'
+	stub setpriv true
+}
+
+hazards() { bash "$BATS_TEST_DIRNAME/../../provision/redis/hazards.sh" redis guard redis:redis "${1-/data}"; }
+
+@test "a purge threatens only a set of Valkey, and only while its script exists" {
+	cd "$HAZARDS_ROOT"
+	mkdir -p var/lib/dpkg/info usr/bin etc/systemd/system
+	touch var/lib/dpkg/info/redis-tools.postrm usr/bin/valkey-server
+	[ -z "$(hazards)" ]
+	echo 'Description=redis-server with redis.conf' >etc/systemd/system/redis-server.service
+	[ "$(hazards)" = purge ]
+	rm var/lib/dpkg/info/redis-tools.postrm
+	[ -z "$(hazards)" ]
+}
+
+@test "the cause of an unwritable folder is the sandbox, or else its permissions" {
+	stub setpriv '[[ $5 == */proc/7/root/data ]] && echo "$5"'
+	[ "$(hazards)" = "sandbox /data" ]
+	stub setpriv 'echo "$5"'
+	[ "$(hazards)" = "denied /data" ]
+}
+
+@test "a folder that has lost its link is reported, and a deleted one is not" {
+	cd "$HAZARDS_ROOT"
+	mkdir -p proc/7 disk
+	ln -s "$PWD/disk" proc/7/cwd
+	[ -z "$(hazards "$PWD/disk")" ]
+	[ "$(hazards "$PWD/link")" = "moved $PWD/disk" ]
+	rmdir disk
+	[ -z "$(hazards "$PWD/link")" ]
+}
