@@ -9,6 +9,7 @@ from typing import cast
 from redis_ha.cluster.judging import (
     data_disks,
     existing,
+    folder_hazards,
     guards,
     health,
     memory,
@@ -45,6 +46,7 @@ NODE_CHECKS: tuple[Callable[[Environment], Iterable[Diagnosis]], ...] = (
     processes.diagnose_files,
     changes.diagnose_leftovers,
     stray_files.diagnose,
+    folder_hazards.diagnose,
     units.diagnose,
     shared_machines.diagnose,
     programs.diagnose,

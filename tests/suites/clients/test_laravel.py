@@ -47,7 +47,7 @@ def alerts_of_cache_clear(site, nodes, **variables):
     trends.observe(reading.read(nodes.environment))
     variables = os.environ | recipes.php_variables(site) | variables
     proc.run("php", "artisan", "cache:clear", cwd=site, env=variables)
-    return trends.observe(reading.read(nodes.environment))
+    return [symptom.finding for symptom in trends.observe(reading.read(nodes.environment))]
 
 
 def test_cache_clear_logs_no_one_out_and_raises_no_alert(site, nodes, url):
