@@ -96,7 +96,7 @@ def test_inv_needs_a_venv_that_it_cannot_create_in_a_read_only_checkout(
     read_only.root.joinpath(".venv/complete").unlink()
     result = read_only("--list")
     assert (result.status, result.out) == (2, "")
-    assert result.err == f"inv: cannot create .venv: {read_only.root} is not writable\n"
+    assert result.err.startswith(f"inv: cannot create .venv: {read_only.root} is not writable; ")
 
 
 NOBODY = 65534
