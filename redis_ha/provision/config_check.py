@@ -124,7 +124,8 @@ def require_startable(run: ScriptRun, node: Node, *, with_tls: bool = True) -> N
         path = node.path(server.config)
         text = texts[path] if with_tls else TLS_LINE.sub("", texts[path] or "")
         reason = refusal(node, [(server.role, text)]) if text else ""
-        if reason and node.units.is_active(server.name):
+        # A missing data folder is left to the gate, which knows what that means for the data.
+        if reason and "'dir " not in reason and node.units.is_active(server.name):
             raise RedisHaError(
                 f"{run.environment.secrets.masked(reason)}; it was left running",
                 node=node.name,
