@@ -135,6 +135,9 @@ def logs(
     """Show the logs of ROLE on all nodes, sorted by time."""
     from redis_ha.cluster.reading import logs as cluster_logs
 
+    if environment.nodes_with(role) and not roles.registry()[role].has_processes:
+        note(f"the role {role} has no process, and so no log")
+        return
     sources = _running_sources(environment, role)
     if tmux:
         _show_in_tmux(environment, sources, lines)

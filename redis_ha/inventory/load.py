@@ -26,6 +26,7 @@ from redis_ha.inventory.files import (
 from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
+from redis_ha.inventory.site import SiteLogin
 from redis_ha.roles.redis import Redis
 from redis_ha.roles.sentinel import SENTINEL_KEYS, Sentinel
 from redis_ha.text import (
@@ -130,7 +131,7 @@ PASSWORDS_REQUIRED = (
 )
 WITHOUT_EFFECT = {"restart_grace_s", "check_port"}
 """Released keys that an inventory may still have. No message offers them."""
-LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser}
+LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser, ("site", "logins"): SiteLogin}
 """The classes of tables in lists, by the place of the list."""
 
 

@@ -303,11 +303,12 @@ def _instance_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
     """Refuse what has only one name on a machine."""
     if adopted.is_adopted(inventory):
         yield Contradiction("instance", "not for adopted servers, which keep their own names")
+    allowed = (*roles.CORE, roles.PROXY, roles.SITE)
     for node in inventory.nodes:
-        if others := [role for role in node.roles if role not in (*roles.CORE, roles.PROXY)]:
+        if others := [role for role in node.roles if role not in allowed]:
             yield Contradiction(
                 "instance",
-                "a named set has only Redis, Sentinel and the proxy: remove "
+                "a named set has only Redis, Sentinel, the proxy and sites' logins: remove "
                 f"{', '.join(others)} from the `roles` of {node.name}",
             )
 

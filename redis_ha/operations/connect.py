@@ -179,6 +179,15 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
         access.sentinel.save()
     if form in roles.OPTIONAL:
         return SITE_SETTINGS.required_of(form)(environment, access, user)
+    return _render(environment, form, access, user)
+
+
+def sessions_login(environment: Environment) -> str:
+    """Return the login file for PHP sessions. A change of TLS does not affect it."""
+    return _render(environment, "php-sessions", application_access(environment), "")
+
+
+def _render(environment: Environment, form: str, access: ApplicationAccess, user: str) -> str:
     user_prefix = _key_prefix(environment, user)
     return render(
         f"connect/{form}.j2",

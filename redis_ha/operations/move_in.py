@@ -27,6 +27,7 @@ from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import apply, other_instances, plan
 from redis_ha.provision.records.keys import tables_of
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import SITE
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import poll
 
@@ -132,13 +133,14 @@ def _all_running(environment: Environment) -> bool:
 
 
 def _provision(run: ScriptRun) -> None:
-    """Install the servers and the proxies, which applications need as soon as the source closes."""
+    """Install what applications need as soon as the source closes: servers, proxies and logins."""
     environment = run.environment
     with suppress(Unreachable):
         replication.detach(environment)  # provisioning may save the running settings to the file
-    proxies = [role for role in plan.available_roles(environment) if role.is_proxy]
+    available = plan.available_roles(environment)
+    for_clients = [role for role in available if role.is_proxy or role.name == SITE]
     request = replace(run.request, starts_only_redis=True)
-    for selected in filter(None, (plan.required_roles(), proxies)):
+    for selected in filter(None, (plan.required_roles(), for_clients)):
         apply.provision(environment, selected, run.on_step, run.log, request)
 
 

@@ -30,6 +30,7 @@ LOGINS = {
     roles.PROXY: users.MONITOR,
     roles.WEB: users.APP,
     roles.TYPO3: users.APP,
+    roles.SITE: users.APP,
     roles.COMMANDER: users.CONSOLE,
 }
 """The ACL user of each service. Any other role may have the password of any user."""

@@ -24,6 +24,7 @@ from redis_ha.provision import (
     checks,
     guard,
     holes,
+    hooks,
     machines,
     max_lag,
     moved,
@@ -61,6 +62,7 @@ def apply_roles(
     _claim_nodes(run, uses_state=uses_state)
     run = make_change(run, change)
     run = lag.finish(run, install_changed)
+    _install_logins(run)
     if is_complete:
         _finish_changes(run, changes_tls=changes_tls)
     has_changed = run.changes.count > earlier_changes
@@ -237,6 +239,13 @@ def _claim_nodes(run: ScriptRun, *, uses_state: bool) -> None:
     neighbours.register(run.environment)
 
 
+def _install_logins(run: ScriptRun) -> None:
+    """Hand out the logins of the roles, now that the servers accept them."""
+    for role in run.roles:
+        if install := hooks.INSTALL_LOGINS.of(role.name):
+            install(run)
+
+
 def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
     """Finish a change of users, and switch the servers to TLS or back.
 
@@ -245,7 +254,10 @@ def _finish_changes(run: ScriptRun, *, changes_tls: bool = True) -> None:
     if users.is_changing(run.environment):
         users.finish(run)
     if changes_tls:
+        phase = run.environment.tls.phase
         tls.change(run, install_changed)
+        if run.environment.tls.phase is not phase:  # there may have been no CA before
+            _install_logins(run)
 
 
 @skipped_in_check

@@ -22,7 +22,7 @@ from redis_ha.roles.role import Role, Spec
 OLD_LAYERS = {"doctor": ("checkers/configuration",)}
 """Former names of layers, which a REDIS_HA_ROLES folder may still use."""
 CORE = ("redis", "sentinel", "guard")
-OPTIONAL = COMMANDER, PROXY, WEB, TYPO3 = ("commander", "proxy", "web", "typo3")
+OPTIONAL = COMMANDER, PROXY, WEB, TYPO3, SITE = ("commander", "proxy", "web", "typo3", "site")
 BUILT_IN = (*CORE, *OPTIONAL)
 MODULE_NAMES = {"roles": "role", "services": "service"}
 """The modules of an optional service whose name differs from their layer."""

@@ -30,7 +30,12 @@ roles = ["proxy", "web", "typo3", "commander"]
 [[nodes]]
 name = "web2"
 host = 22
-roles = ["proxy", "web", "commander"]
+roles = ["proxy", "web", "commander", "site"]
+
+[[site.logins]]
+kind = "typo3"
+folder = "/etc/shop"
+group = "www-data"
 """
 SERVICES = ("commander", "proxy", "typo3", "web")
 
@@ -69,6 +74,19 @@ def test_log_of_the_role_is_shown(inv, nodes, task):
     with Path(path).open("a") as log:
         log.write(f"a line for {task}\n")
     assert f"a line for {task}" in inv(task).out
+
+
+@covers("provision.site")
+def test_missing_login_is_installed(inv, nodes):
+    file = Path(nodes.environment.node("web2").path("/etc/shop/redis-password"))
+    file.unlink()
+    inv("provision.site")
+    assert f"REDIS_PASSWORD={file.read_text()}" in inv("connect env").out
+
+
+@covers("logs.site")
+def test_role_without_a_process_has_no_log(inv):
+    assert "has no process" in inv("logs.site").err
 
 
 @covers("commander.open web.open --node")

@@ -28,12 +28,12 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.own_certificates import read_own, strict_warning
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.places import CMD
-from redis_ha.provision import application_servers
+from redis_ha.provision import application_servers, hooks
 from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
-from redis_ha.provision.plan import Stage, Task
+from redis_ha.provision.plan import Stage, Task, optional_roles
 from redis_ha.provision.scripts import ScriptRun, skipped_in_check
-from redis_ha.roles import PROXY
+from redis_ha.roles import PROXY, SITE
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.redis import ACCOUNT, CONFIG
 from redis_ha.roles.redis import NAME as REDIS
@@ -110,10 +110,10 @@ def _change_authorities(run: ScriptRun, store: Store) -> bool:
         application_servers.require_no_lockout(environment, NEW_CA)
     if both != wanted:
         nodes = [*environment.nodes.values()]
-        _trust(environment, store, both)
+        _trust(run, store, both)
         _install(run, store, nodes, only_ca=True)
         _install(run, store, nodes)
-    _trust(environment, store, wanted)
+    _trust(run, store, wanted)
     return both != wanted
 
 
@@ -123,17 +123,22 @@ def follow_nodes(environment: Environment, store: Store) -> None:
         store.follow(environment.nodes[name], installed)
 
 
-def _trust(environment: Environment, store: Store, authorities: str) -> None:
+def _trust(run: ScriptRun, store: Store, authorities: str) -> None:
+    """Change the CAs that clients trust. The store comes last, so that a failure is retried."""
+    if store.trusted and join_authorities(store.trusted) != authorities:
+        # Also the roles outside this run: they need a new CA before any server uses it.
+        for role in optional_roles(run.environment):
+            if install_authorities := hooks.INSTALL_AUTHORITIES.of(role.name):
+                install_authorities(run, authorities)
     store.trust(authorities)
-    identity.publish(environment)
+    identity.publish(run.environment)
 
 
 @skipped_in_check
 def _reload_renewed(run: ScriptRun, store: Store) -> None:
     """Make the servers use certificates that another tool has installed on the nodes."""
     environment = run.environment
-    node_certificates.trust(environment, store)
-    identity.publish(environment)
+    _trust(run, store, node_certificates.read_authorities(environment))
     for node in environment.redis_nodes:
         reload(environment, node)
     for node, process in node_certificates.outdated_sentinels(environment):
@@ -148,6 +153,8 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     With an expired certificate all change at once: they cannot reach each other until then.
     """
     environment = run.environment
+    # Sites have the CA in their own folders.
+    nodes = [node for node in nodes if node.servers or node.spec.roles != (SITE,)]
     tasks = for_each(nodes, lambda node: _task(node, store, only_ca=only_ca)).values()
     restarting = [task for task in tasks if task.changed_files and task.processes]
     is_changing = any(task.changed_files and environment.node(task.node).servers for task in tasks)

@@ -55,11 +55,14 @@ def _direct(environment: Environment, node: Node, clients: Clients) -> set[str]:
 
 
 def _is_service(environment: Environment, node: Node, user: str) -> bool:
-    """Return True if one of a node's roles, other than the proxy, may connect as this user."""
+    """Return True if one of a node's roles, other than the proxy, may connect as this user.
+
+    A site does not count: its connections look like those of any other client on its server.
+    """
     return user in INTERNAL_USERS or any(
         not environment.accounts.has_users or LOGINS.get(role.name, user) == user
         for role in roles.of(node.spec)
-        if role.name not in (*roles.CORE, roles.PROXY)
+        if role.name not in (*roles.CORE, roles.PROXY, roles.SITE)
         if any(connection.to == "redis" for connection in role.connections(environment.topology))
     )
 

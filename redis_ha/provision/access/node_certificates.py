@@ -8,7 +8,7 @@ from redis_ha.cluster.reading.certificates import served_certificates
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, RedisHaError
 from redis_ha.nodes import Node, uploaded
-from redis_ha.nodes.certificates import Store, hexadecimal, join_authorities
+from redis_ha.nodes.certificates import hexadecimal, join_authorities
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA
 from redis_ha.roles.sentinel import NAME as SENTINEL
@@ -32,8 +32,8 @@ def read_serial(node: Node) -> str:
     return hexadecimal(x509.load_pem_x509_certificate(output.encode()).serial_number)
 
 
-def trust(environment: Environment, store: Store) -> None:
-    """Validate the certificates of all nodes, and trust their CAs.
+def read_authorities(environment: Environment) -> str:
+    """Validate the certificates of all nodes, and return their CAs.
 
     Raises:
         RedisHaError: a certificate is not valid for its node; nothing was changed.
@@ -41,7 +41,7 @@ def trust(environment: Environment, store: Store) -> None:
     nodes = environment.server_nodes
     for_each(nodes, read_serial)
     texts = for_each(nodes, lambda node: node.read(node.path(NODE_CA))[node.path(NODE_CA)] or "")
-    store.trust(join_authorities(*texts.values()))
+    return join_authorities(*texts.values())
 
 
 def outdated_sentinels(environment: Environment) -> Iterator[tuple[Node, str]]:

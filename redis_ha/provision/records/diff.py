@@ -124,5 +124,6 @@ def _entries(value: Any) -> dict[str, Any]:
         return value
     entries = value if isinstance(value, list) else []
     return {
-        str(entry.get("name") if isinstance(entry, dict) else entry): entry for entry in entries
+        str(entry.get("name", entry.get("folder")) if isinstance(entry, dict) else entry): entry
+        for entry in entries
     }

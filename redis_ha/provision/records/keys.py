@@ -164,6 +164,7 @@ RULES: Mapping[str, Rule] = {
     "typo3.after_import": PATH,
     "typo3.scheduler": SHOWN,
     "typo3.outgoing": SHOWN,
+    "site.logins": SHOWN,
     "client.retry_budget_ms": SHOWN,
     "client.library": SHOWN,
     "client.options": SHOWN,

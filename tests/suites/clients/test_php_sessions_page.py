@@ -20,7 +20,7 @@ from tests.manual.reader import blocks, steps
 from tests.php.servers import PAGES
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import JUMP, Machines, machines
-from tests.unit.docs.pages import page
+from tests.unit.docs.pages import Page, page
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
@@ -29,7 +29,7 @@ GUIDE = page("docs/php-sessions.md")
 OURS, OF_PHPREDIS = blocks(GUIDE, "ini")
 ROOT = "/srv/site"
 HANDLER = "/usr/local/lib/redis-ha/php-sessions/src/Session/Handler.php"
-APPLICATION_SERVER = '\n[[nodes]]\nname = "app1"\naddress = "{}"\nroles = ["proxy"]\n'
+APPLICATION_SERVER = '\n[[nodes]]\nname = "app1"\naddress = "{}"\nroles = ["proxy", "site"]\n'
 
 
 @dataclass
@@ -156,3 +156,12 @@ def test_new_ca_waits_for_a_direct_client_beside_the_proxy(site: Site, machines:
     result = succeeded(site.inv("certificates.renew", "--ca"))
     assert "No direct client was connected" in " ".join(result.err.split())
     site.visit(handler="redis")
+
+
+def test_login_by_hand_is_the_same(site: Site) -> None:
+    show = "stat -c '%a %U %G' /etc/site/*; cat /etc/site/*"
+    installed = site.shell(f"{show}; rm -r /etc/site")
+    by_hand = page("docs/reference/site-logins.md").text.partition("## PHP sessions by hand")[2]
+    for step in steps(Page("by hand", by_hand)):
+        site.follow(step.command)
+    assert site.shell(show) == installed

@@ -83,6 +83,7 @@ START_NO_REDIS = {
     *("adopt", "benchmark", "certificates.renew", "ci", "commander.package", "connect"),
     *("engine.install", "engine.stop", "hosts", "init", "leave", "monitor.rules"),
     *("monitor.services", "provision.commander", "provision.proxy", "provision.typo3"),
+    "provision.site",
     *("provision.web", "report", "report.timeline", "reset-master", "run", "secrets.export"),
     *("secrets.import", "secrets.rotate", "shell", "switchover", "test", "typo3.ddev"),
     *("typo3.extension", "typo3.sync", "vagrant.box", "vagrant.install", "write-and-read"),

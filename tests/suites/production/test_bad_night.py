@@ -52,7 +52,7 @@ LEFT_OUT = {
     "they run the user's commands, or only a load": "connect shell run benchmark",
     "it repeats `failover`": "drill",
     "they need other nodes": "adopt leave typo3 provision.commander provision.proxy provision.web "
-    "provision.typo3",
+    "provision.site provision.typo3",
 }
 AFTERWARDS = {"down": "up", "maintenance": "maintenance redis3 off"}
 WITH_REAL_TIMERS = [*TASKS][:6]

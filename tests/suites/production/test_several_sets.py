@@ -43,7 +43,7 @@ roles = ["proxy"]
 COMMANDS = (
     ("up", 0),
     *((f"provision.{role}", 0) for role in ("all", "redis", "sentinel", "guard", "proxy")),
-    *((f"provision.{role}", 2) for role in ("commander", "web", "typo3")),
+    *((f"provision.{role}", 2) for role in ("commander", "web", "typo3", "site")),
     ("typo3.sync", 2),
     ("hosts", 0),
     ("ports --test", 0),

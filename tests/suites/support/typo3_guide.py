@@ -20,6 +20,7 @@ SETTINGS = "<?php $GLOBALS['TYPO3_CONF_VARS']['SYS']['trustedHostsPattern'] = '.
 VISITORS = 2
 COLLECT, COLLECT_LINK = "2. Collect the files for the site", "(#2-collect-the-files-for-the-site)"
 INSTALL_LINK, FOLDER = "[install the passwords]", re.compile(r"folder=[^\s`]+")
+BY_HAND, BY_HAND_LINK = "TYPO3 by hand", "[install the login by hand]"
 STOP_HALFWAY = ("./inv secrets.rotate --only app", "./inv certificates.renew --ca")
 """The commands of the page that end with status 1."""
 
@@ -35,8 +36,8 @@ class Walk:
     sections: dict[str, str] = field(default_factory=dict)
     collecting: str = ""
     """The step that later sections tell the operator to repeat."""
-    installing: str = ""
-    """The same for the commands that install the passwords."""
+    by_hand: str = ""
+    """The same for the login: this web server is outside the inventory."""
 
     @property
     def network(self) -> str:
@@ -59,12 +60,14 @@ class Walk:
             " -g www-data": "",
         }
         text = "".join(page(path).text for path in ("docs/typo3.md", *more_pages))
+        reference = page("docs/reference/site-logins.md").text.split("\n## ")
+        text += next(f"\n## {part}" for part in reference if part.startswith(BY_HAND))
         for old, new in replacements.items():
             assert old in text
             text = text.replace(old, new)
         self.sections = dict(part.split("\n", 1) for part in text.split("\n## ")[1:])
         self.collecting = self.sections[COLLECT]
-        self.installing = next(block for block in text.split("```") if "$ folder=" in block)
+        self.by_hand = self.sections.pop(BY_HAND)
         self.web_server.follow(Step("export COMPOSER_ALLOW_SUPERUSER=1"))
 
     def init_inventory(self) -> None:
@@ -80,7 +83,7 @@ class Walk:
                 (self.operator.folder / block.content.split()[1]).write_text(block.content)
             elif block.type == "inline":
                 self._follow_links(block.content)
-            elif block.info == "toml":
+            elif block.info == "toml" and "[[site.logins]]" not in block.content:
                 enter_servers(self.operator, self.machines, block.content)
             elif block.info == "php":
                 additional = self.site.folder / self.site.settings / "additional.php"
@@ -96,9 +99,12 @@ class Walk:
         if COLLECT_LINK in paragraph:
             self.sections[COLLECT] = self.collecting
             self.follow(COLLECT)
+        if BY_HAND_LINK in paragraph:
+            self.sections[BY_HAND] = self.by_hand
+            self.follow(BY_HAND)
         if INSTALL_LINK in paragraph:
-            folder = FOLDER.search(paragraph)
-            commands = FOLDER.sub(folder[0], self.installing) if folder else self.installing
+            installing = next(block for block in self.by_hand.split("```") if "$ folder=" in block)
+            commands = FOLDER.sub(FOLDER.findall(paragraph)[0], installing)
             for step in steps(Page("block", f"```{commands}```")):
                 self.web_server.follow(step)
 

@@ -44,8 +44,8 @@ def prepare_the_site(walk, nodes):
     """Follow steps 2 and 3 of docs/typo3.md. Leave the lines of `additional.php` for later."""
     variables = f"INVOKE_INVENTORY={nodes.inv.inventory} INVOKE_PROVIDER=hosts"
     walk.operator.follow(Step(f"export {variables}"))
-    collect = walk.sections[COLLECT]
-    walk.sections[COLLECT] = collect.replace(".state/production/hosts", str(nodes.inv.folder))
+    walk.sections[COLLECT] = walk.sections[COLLECT].replace("$ ./inv up\n", "")
+    walk.by_hand = walk.by_hand.replace(".state/production/hosts", str(nodes.inv.folder))
     walk.sections[CONNECT], walk.sections[LOAD_SETTINGS] = walk.sections[CONNECT].split(
         LOAD_SETTINGS
     )

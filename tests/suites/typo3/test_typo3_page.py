@@ -83,6 +83,7 @@ def follow_the_page(walk: Walk, address: str, folder: Path, stack: ExitStack) ->
     with visitors(address) as results, visitors(blog) as blog_results:
         walk.follow("A new password")
         walk.follow("A new CA")
+    walk.site.run("redis:status")  # it opens new connections
     results.extend(blog_results)
     assert password.read_text() != old
     assert all(results), f"{results.count(False)} of {len(results)} requests failed"

@@ -50,7 +50,7 @@ REDIS_KEYS = (
 TOP_KEYS = (
     "access, adopted, backup, client, commander, docker, extends, hosts, instance, local, "
     "monitor, nodes, proxy, redis, "
-    "sentinel, typo3, vagrant, web, without"
+    "sentinel, site, typo3, vagrant, web, without"
 )
 BROKEN = {
     "unknown table": (
@@ -93,7 +93,7 @@ BROKEN = {
     "unknown role": (
         ('roles = ["redis"]\npriority = 75', 'roles = ["db"]'),
         "nodes[1].roles[0]: input should be 'redis', 'sentinel', 'commander', "
-        "'proxy', 'web' or 'typo3', "
+        "'proxy', 'web', 'typo3' or 'site', "
         "not `db`",
     ),
     "name that is no host name": (

@@ -203,8 +203,8 @@ PLACES = {
         BASE,
         "base.toml: colours: unknown key; valid keys are access, adopted, backup, "
         "client, commander, docker, "
-        "extends, hosts, instance, local, monitor, nodes, proxy, redis, sentinel, typo3, vagrant, "
-        "web, without",
+        "extends, hosts, instance, local, monitor, nodes, proxy, redis, sentinel, site, typo3, "
+        "vagrant, web, without",
     ),
     "a node by its number in the base": (
         SITE.replace("priority = 75", "priority = 1001"),
@@ -235,8 +235,8 @@ PLACES = {
         SITE.replace('roles = ["web"]', 'roles = ["db"]'),
         BASE,
         "base.toml: nodes[2].roles[0]: input should be 'redis', 'sentinel', "
-        "'commander', 'proxy', 'web' "
-        "or 'typo3', not `db`",
+        "'commander', 'proxy', 'web', "
+        "'typo3' or 'site', not `db`",
     ),
     "both files": (
         SITE.replace("databases = 4", "databases = 0"),

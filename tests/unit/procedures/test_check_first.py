@@ -35,7 +35,7 @@ NOT_ON_THE_FAKE = {
     *("failover", "drill", "benchmark", "write-and-read"),  # their load needs real servers
     *("shell", "run", "connect", "hosts"),  # they run other programs
     *("init", "adopt", "engine", "vagrant", "test", "ci", "report", "judge", "monitor"),
-    *("commander", "web", "typo3"),  # fake machines have no such services
+    *("commander", "web", "typo3", "site"),  # fake machines have no such services
 }
 """Tasks and collections that the fake set cannot run. Any new task is tried."""
 

@@ -43,7 +43,7 @@ def renew(built: Environment, store: Store) -> None:
 
 
 def test_valid_certificates_are_trusted(built: Environment, store: Store) -> None:
-    node_certificates.trust(built, store)
+    store.trust(node_certificates.read_authorities(built))
     assert store.trusted == Path(built.node("redis1").path(NODE_CA)).read_text()
 
 
@@ -84,7 +84,7 @@ def test_certificate_that_does_not_fit_is_refused(
     own, other = (Path(built.node(name).path(NODE_CERTIFICATE)) for name in ("redis1", "redis2"))
     change(own, other)
     with pytest.raises(RedisHaError, match=rf"^access\.certificates: redis1: .*{reason}"):
-        node_certificates.trust(built, store)
+        store.trust(node_certificates.read_authorities(built))
     assert store.trusted == ""
 
 

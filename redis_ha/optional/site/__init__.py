@@ -1,0 +1,1 @@
+"""The logins of your own sites, on their application servers."""

@@ -1,0 +1,107 @@
+"""A site's files follow the changes of its set. The tests build on each other."""
+
+from pathlib import Path
+
+import pytest
+
+from redis_ha import secrets
+from redis_ha.nodes.tls import NODE_CERTIFICATE
+from redis_ha.provision.access.certificates import store_of
+from redis_ha.roles.users import APP, secret
+from tests.suites.support.local_set import started
+
+pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
+
+TABLES = """
+[[nodes]]
+name = "web1"
+host = 21
+roles = ["site"]
+
+[[site.logins]]
+kind = "typo3"
+folder = "/etc/shop"
+group = "www-data"
+
+[access]
+users = false
+tls = false
+"""
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    with started(tmp_path_factory.mktemp("site") / "site-files.toml", 187, TABLES) as nodes:
+        yield nodes
+
+
+@pytest.fixture
+def folder(nodes):
+    return Path(nodes.environment.node("web1").path("/etc/shop"))
+
+
+def turn_on(nodes, key):
+    inventory = nodes.inv.inventory
+    inventory.write_text(inventory.read_text().replace(f"{key} = false", f"{key} = true"))
+
+
+def assert_current(nodes, folder):
+    variables = nodes.run("connect", "env").out
+    assert f"REDIS_PASSWORD={(folder / 'redis-password').read_text()}" in variables
+    assert f"REDIS_SENTINEL_PASSWORD={(folder / 'sentinel-password').read_text()}" in variables
+
+
+def test_missing_file_is_drift(nodes, folder):
+    nodes.run("diff")
+    (folder / "redis-password").unlink()
+    assert "web1: due: redis-password" in nodes.inv("diff").out
+    assert [file.name for file in folder.iterdir()] == ["sentinel-password"]
+    nodes.run("provision.site")
+    assert_current(nodes, folder)
+
+
+def test_single_password_rotates(nodes, folder):
+    nodes.run("secrets.rotate")
+    assert_current(nodes, folder)
+
+
+def test_change_of_users_asks_first(nodes, folder):
+    turn_on(nodes, "users")
+    assert "a new redis.php" in nodes.inv("up").error
+    nodes.run("up", "--yes")
+    assert_current(nodes, folder)
+
+
+def test_password_waits_until_the_servers_accept_it(nodes, folder):
+    old = (folder / "redis-password").read_text()
+    secrets.prepare_rotation(nodes.inv.folder, [secret(APP)])
+    secrets.begin_rotation(nodes.inv.folder, [secret(APP)])
+    assert "does not accept the password" in nodes.inv("provision.site").err
+    assert (folder / "redis-password").read_text() == old
+    nodes.run("up")
+    assert_current(nodes, folder)
+
+
+def test_tls_brings_the_ca(nodes, folder):
+    turn_on(nodes, "tls")
+    nodes.run("up")
+    assert (folder / "ca.crt").read_text() == store_of(nodes.environment).trusted
+
+
+def test_broken_folder_does_not_block_the_servers_but_a_new_ca(nodes, folder):
+    store = store_of(nodes.environment)
+    certificate = Path(nodes.environment.node("redis1").path(NODE_CERTIFICATE))
+    old = certificate.read_text()
+    folder.symlink_to(moved := folder.rename(folder.with_name("moved")))
+    assert "Redis is up, but other services are not: web1: " in nodes.inv("up").error
+
+    store.prepare_authority()
+    store.use_next_authority()
+    assert "/etc/shop is a link" in nodes.inv("provision.redis").error
+    assert certificate.read_text() == old
+
+    folder.unlink()
+    moved.rename(folder)
+    nodes.run("provision.redis")
+    assert certificate.read_text() != old
+    assert (folder / "ca.crt").read_text() == store.trusted
