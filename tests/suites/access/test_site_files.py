@@ -8,6 +8,7 @@ from redis_ha import secrets
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.roles.users import APP, secret
+from tests.suites.support import move
 from tests.suites.support.local_set import started
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
@@ -31,7 +32,7 @@ tls = false
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with started(tmp_path_factory.mktemp("site") / "site-files.toml", 187, TABLES) as nodes:
+    with started(tmp_path_factory.mktemp("site") / "site-files.toml", 167, TABLES) as nodes:
         yield nodes
 
 
@@ -49,6 +50,15 @@ def assert_current(nodes, folder):
     variables = nodes.run("connect", "env").out
     assert f"REDIS_PASSWORD={(folder / 'redis-password').read_text()}" in variables
     assert f"REDIS_SENTINEL_PASSWORD={(folder / 'sentinel-password').read_text()}" in variables
+
+
+def test_move_installs_the_login_before_the_switch(tmp_path):
+    with (
+        move.running(move.SourceServer(tmp_path / "source", f"{move.network(169)}.99")) as source,
+        move.new_set(tmp_path / "site-move.toml", 169, TABLES.partition("[access]")[0]) as new,
+        new.asking(source.url) as question,
+    ):
+        assert "redis-password, sentinel-password installed in /etc/shop" in question.text
 
 
 def test_missing_file_is_drift(nodes, folder):

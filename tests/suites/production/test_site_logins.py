@@ -56,7 +56,6 @@ class Sites:
 
     def run(self, command, status=0):
         result, output = self.operator.run(f"./inv {command}")
-        print(f"$ {command}\n{output}")
         assert result == status, output
         return " ".join(output.split())
 
@@ -86,7 +85,6 @@ class Sites:
                     yield
             finally:
                 has_ended.set()
-        print(f"{len(results)} pages of TYPO3, {counter.result()} with a PHP session")
         assert counter.result()
         assert all(results), f"{results.count(False)} of {len(results)} pages of TYPO3 failed"
         # Unlike the workers of php-fpm, this has to open new connections.
@@ -128,6 +126,8 @@ def deploy_typo3(sites):
     assert docker("cp", f"{site.folder}/.", f"{target}:{ROOT}")
     sites.on_web(f"sed -i 's|{site.folder}|{ROOT}|' {ROOT}/{site.settings}/settings.php")
     sites.on_web(f"chown -R www-data: {ROOT}")
+    # On a busy machine, the first visitor would give up while TYPO3 compiles its code.
+    sites.on_web(f"runuser -u www-data {ROOT}/vendor/bin/typo3 cache:warmup")
 
 
 def deploy_counter(node):
@@ -179,17 +179,6 @@ class FirstSteps:
 class TestPackage(FirstSteps):
     is_checkout = False
 
-
-class TestCheckout(FirstSteps):
-    is_checkout = True
-
-    def test_rotation_fails_no_page(self, sites):
-        old = sites.on_web(f"cat {LOGIN}/redis-password")
-        with sites.visited():
-            assert "app: your applications" in sites.run("secrets.rotate", status=1)
-            assert sites.on_web(f"cat {LOGIN}/redis-password") != old
-            assert "old passwords removed: app" in sites.run("secrets.rotate --finish")
-
     def test_new_ca_fails_no_page(self, sites):
         old = sites.on_web(f"cat {LOGIN}/ca.crt")
         with sites.visited():
@@ -214,3 +203,29 @@ class TestCheckout(FirstSteps):
         assert sites.on_web(f"cat {LOGIN}/redis-password") == "mine\n"
         sites.run("provision.site --yes")
         assert sites.on_web(f"cat {LOGIN}/redis-password") == password
+
+    @pytest.mark.parametrize("command", ["diff", "ports --test", "render --to steps"])
+    def test_commands_accept_a_node_without_processes(self, sites, command):
+        sites.run(command)
+
+    def test_unreachable_site_is_not_locked_out(self, sites):
+        sites.on_web("systemctl stop ssh.socket ssh")
+        for command in ("secrets.rotate --only app --revoke", "certificates.renew --ca --yes"):
+            assert "would lock out web1" in sites.run(command, status=2)
+        sites.on_web("systemctl start ssh")
+
+    def test_purge_leaves_the_files(self, sites):
+        files = sites.on_web(f"cat {LOGIN}/*")
+        sites.run("down --purge-data --confirm production")
+        assert sites.on_web(f"cat {LOGIN}/*") == files
+
+
+class TestCheckout(FirstSteps):
+    is_checkout = True
+
+    def test_rotation_fails_no_page(self, sites):
+        old = sites.on_web(f"cat {LOGIN}/redis-password")
+        with sites.visited():
+            assert "app: your applications" in sites.run("secrets.rotate", status=1)
+            assert sites.on_web(f"cat {LOGIN}/redis-password") != old
+            assert "old passwords removed: app" in sites.run("secrets.rotate --finish")
