@@ -115,6 +115,7 @@ main() {
 	[ "$word" != stop ] && due "$word" || return 0
 	if [ "$word" = purge ]; then move_data; else delete_data; fi
 	remove_files
+	bash "${BASH_SOURCE[0]%/*}/remove-monitor.sh" ${ROOT:+--root "$ROOT"}
 }
 
 main "$@"

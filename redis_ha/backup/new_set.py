@@ -25,7 +25,9 @@ WANTED = "backup-wanted"
 
 def begin(environment: Environment, file: Source) -> None:
     """Record that the set must start with a backup."""
-    state.write_private(environment.folder / WANTED, str(source.name(file).absolute()))
+    path = source.name(file)
+    is_local = path.exists()
+    state.write_private(environment.folder / WANTED, str(path.absolute() if is_local else path))
 
 
 def require_finished(environment: Environment) -> None:

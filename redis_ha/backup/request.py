@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
-from redis_ha.backup import history, hold, restore, rewind, source, undo
+from redis_ha.backup import history, hold, restore, rewind, scheduled, undo
 from redis_ha.backup.plan import Plan
 from redis_ha.cluster.changing import reachable
 from redis_ha.cluster.reading.patience import patient
@@ -62,7 +62,8 @@ class RestoreRequest:
                 stack.enter_context(patient())  # a short stall must not decide which node is used
             other_instances.require_separate(environment, touches_data=not self.without)
             if self.file:
-                file = stack.enter_context(source.opened(Path(self.file).expanduser(), self.key))
+                path = Path(self.file).expanduser()
+                file = stack.enter_context(scheduled.opened(environment, path, self.key))
                 planning = restore.planned(environment, file, log, is_check=is_check)
             elif self.until:
                 at_s = history.parse_time(self.until, datetime.now().astimezone())

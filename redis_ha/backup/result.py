@@ -58,8 +58,16 @@ def read(file: Path) -> BackupResult:
     """Return the result in a file; an empty one if the file is missing or damaged."""
     try:
         with file.open("rb") as content:
-            return _FORMAT.validate_json(content.read(LIMIT))
-    except (OSError, ValidationError):
+            return parse(content.read(LIMIT))
+    except OSError:
+        return BackupResult()
+
+
+def parse(content: str | bytes) -> BackupResult:
+    """Return the result in the content of a file; an empty one if that is damaged."""
+    try:
+        return _FORMAT.validate_json(content)
+    except ValidationError:
         return BackupResult()
 
 

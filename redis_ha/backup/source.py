@@ -76,7 +76,7 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
     """
     if path.exists() and not path.is_file() and not path.is_dir():
         raise RedisHaError(f"{path} is neither a file nor a directory")
-    with tempfile.TemporaryDirectory(prefix="redis-ha-", dir=_roomiest_place()) as folder:
+    with tempfile.TemporaryDirectory(prefix="redis-ha-", dir=roomiest_place()) as folder:
         plain, suffix = path, ".aof" if ".aof" in path.suffixes[-3:-1] else ""
         if plain.is_file() and encryption.is_encrypted(plain):
             encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
@@ -87,7 +87,7 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
         yield found if plain == path else replace(found, origin=path)
 
 
-def _roomiest_place() -> Path | None:
+def roomiest_place() -> Path | None:
     """Return the folder for large temporary files, None if the operator has chosen one."""
     if os.environ.get("TMPDIR"):
         return None
@@ -177,7 +177,8 @@ def notes(source: Source) -> Iterator[str]:
     """Yield which files were chosen, and a warning if there are newer ones next to them."""
     written_s = max(path.stat().st_mtime for path in files_of(source))
     if not source.path.is_dir():
-        yield f"the data are {name(source)}, written {shown(name(source).stat().st_mtime)}"
+        file = name(source) if name(source).exists() else source.path  # it may come from a node
+        yield f"the data are {name(source)}, written {shown(file.stat().st_mtime)}"
         return
     yield f"the data are the append-only files in {source.path}, written {shown(written_s)}"
     for snapshot in sorted(source.path.parent.glob("*.rdb")):

@@ -75,7 +75,8 @@ def _check_form(values: Values) -> None:
     help={
         "file": Option(
             "a backup, or data from another Redis: a snapshot (RDB), an `appendonlydir`, or a "
-            "Redis 6 append-only file; files may be compressed with gzip, bzip2 or xz",
+            "Redis 6 append-only file; files may be compressed with gzip, bzip2 or xz. "
+            "`NODE:latest` or `NODE:FILE` is a backup on a node with the role `monitor`",
             default="none, name one",
             value="FILE",
         ),

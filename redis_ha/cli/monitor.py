@@ -107,7 +107,7 @@ def _notify_forever(source: Source, sources: Mapping[str, Any]) -> None:
     from redis_ha.monitor.notifier import Notifier, checking
     from redis_ha.monitor.outbox import Outbox
 
-    outbox = Outbox(source.name, note, source.store("outbox"))
+    outbox = Outbox(source.sender, note, source.store("outbox"))
     notifier = Notifier(source.find, outbox, source.proxies, suggestions.completed)
     try:
         with (
@@ -156,10 +156,10 @@ def _check(options: EnvironmentOptions, sources: Mapping[str, Any], textfile: st
 @contextmanager
 def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[Source]:
     """Yield the set that the options select."""
+    from redis_ha.backup.scheduled import service_home
     from redis_ha.cli import existing
     from redis_ha.cluster.judging.existing import Endpoint
     from redis_ha.monitor import credentials, source
-    from redis_ha.monitor.services import service_home
     from redis_ha.monitor.source import Source
     from redis_ha.roles.users import MONITOR
 
@@ -171,9 +171,10 @@ def _found(options: EnvironmentOptions, sources: Mapping[str, Any]) -> Iterator[
 
     if sources["credentials"]:
         path = Path(sources["credentials"]).expanduser()
-        name = credentials.read(path).name
+        content = credentials.read(path)
+        name, node = content.name, content.node.name if content.node else ""
         folder = service_home(name) if os.access(service_home(name), os.R_OK) else path.parent
-        yield Source(name, adjusted(lambda: credentials.read(path).open(MONITOR)), folder)
+        yield Source(name, adjusted(lambda: credentials.read(path).open(MONITOR)), folder, node)
     elif any(servers.values()):
         with existing.opened(servers) as first:
             given = [Endpoint.read(text) for text in servers["sentinels"].split(",")]
@@ -218,6 +219,11 @@ def rules(to: str = "monitoring") -> None:
         "program": Option(
             "the path of redis-ha on that machine", default="this program", value="PATH"
         ),
+        "removed": Option(
+            "record that you have removed these services everywhere, so that rotations no longer "
+            "wait for them",
+            excludes=("--to", "--listen", "--account", "--program"),
+        ),
     },
 )
 def services(
@@ -226,14 +232,22 @@ def services(
     listen: str = LOOPBACK,
     account: str = "",
     program: str = "",
+    *,
+    removed: bool = False,
 ) -> None:
     """Write systemd units for `monitor` and `backup`.
 
     They run on any machine that has redis-ha and can reach the servers.
     Their credentials file has only the users `monitor` and `backup`.
+    On a node with the role `monitor`, `up` installs and updates them instead.
     """
+    from redis_ha.monitor.credentials import forget_issued
     from redis_ha.monitor.services import Machine, write_services
 
+    if removed:
+        forget_issued(environment)
+        say("rotations and renewals no longer wait for services that were installed by hand")
+        return
     this = places.PROJECT / "inv" if places.CMD != places.NAME else Path(sys.argv[0]).absolute()
     machine = Machine(
         program or str(this), account or getpass.getuser(), endpoint(*_address(listen))

@@ -30,6 +30,7 @@ from redis_ha.values import (
     HOUR_MS,
     PORTS,
     Contradiction,
+    Port,
     TextPattern,
     Unique,
     duplicates,
@@ -86,7 +87,8 @@ class Backup:
     """The files of `backup`."""
 
     folder: Annotated[str, Field(min_length=1, max_length=1000)] = "backups"
-    """The folder for backups, relative to the checkout or the project folder."""
+    """The folder for backups, relative to the checkout or the project folder. For scheduled
+    backups, it is relative to `/var/lib/redis-ha-NAME`."""
     keep: Annotated[int, Field(ge=1, le=10_000)] = 7
     """The number of backups to keep for this environment. The last one before a sudden loss of keys
     is also kept."""
@@ -107,14 +109,18 @@ class Monitor:
     precious: Annotated[tuple[Annotated[int, Field(ge=0, le=1023)], ...], *Unique] = ()
     """The numbers of the databases whose flush raises an alert, such as those with sessions."""
     backup_hours: Annotated[int, Field(ge=0, le=24)] | None = None
-    """The hours between two backups; a late one raises an alert. Without this key, the timer of
-    `monitor.services` uses 24. With 0 there is no timer and no such alert, as for a cache."""
+    """The hours between two backups; a late one raises an alert. Without this key, the timer
+    uses 24. With 0 there is no timer and no such alert, as for a cache."""
     notify: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
     """A shell command that delivers the alerts of the running monitor. It gets the message as `$1`
     and on its standard input, and a subject as `$2`."""
     heartbeat: Annotated[str, TextPattern(r"^[^\x00]*$", "a shell command")] = ""
     """A shell command that runs every minute while the monitor can read the set and deliver its
     messages. Let it call a service that alerts you when the calls stop."""
+    port: Port = 9379
+    """The port of the metrics on nodes with the role `monitor`."""
+    listen: Literal["loopback", "node"] = "loopback"
+    """The address of that port: the node's loopback address, or its own. It has no login."""
 
 
 Kind = TypeVar("Kind")
@@ -303,11 +309,12 @@ def _instance_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
     """Refuse what has only one name on a machine."""
     if adopted.is_adopted(inventory):
         yield Contradiction("instance", "not for adopted servers, which keep their own names")
+    allowed = (*roles.CORE, roles.PROXY, roles.MONITOR)
     for node in inventory.nodes:
-        if others := [role for role in node.roles if role not in (*roles.CORE, roles.PROXY)]:
+        if others := [role for role in node.roles if role not in allowed]:
             yield Contradiction(
                 "instance",
-                "a named set has only Redis, Sentinel and the proxy: remove "
+                "a named set has only Redis, Sentinel, the proxy and the monitor: remove "
                 f"{', '.join(others)} from the `roles` of {node.name}",
             )
 

@@ -4,6 +4,7 @@ Neither needs SSH or any other password, so a monitoring machine gets only this.
 """
 
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -11,7 +12,8 @@ from typing import Any, Self
 
 from pydantic import TypeAdapter
 
-from redis_ha import secrets, state
+from redis_ha import roles, secrets, state
+from redis_ha.backup import scheduled
 from redis_ha.cluster.judging.existing import ExistingNode, ExistingProvider, ServerSpec
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
@@ -23,7 +25,6 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
 from redis_ha.places import CMD
 from redis_ha.providers import EXISTING, HOSTS, Choice, Log
-from redis_ha.roles import PROXY
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
@@ -33,10 +34,34 @@ from redis_ha.roles.sentinel import Sentinel
 from redis_ha.roles.users import BACKUP, MONITOR, secret
 
 WRITE = f"`{CMD} monitor.services`"
+FORGET = f"`{CMD} monitor.services --removed`"
 DAY_HOURS = 24
 SERVICES = f"the services of {WRITE}"
 ISSUED, ISSUED_ON_NODE = "credentials", f"{DEFAULT_LAYOUT.state}/credentials"
 """The record of the hashes of the issued credentials, in the state folder and on the nodes."""
+CHANGE_MARKER, CHANGE_S = "/etc/redis-ha-monitor/changing", 900
+"""The file that tells a monitor's node that new credentials will follow, and how long it counts."""
+
+
+@dataclass(frozen=True)
+class MonitorNode:
+    """The node with the role `monitor` that has the credentials.
+
+    Args:
+        ca_file: the node's CAs, which a renewal updates before any server gets a new certificate.
+    """
+
+    name: str
+    backup_unit: str
+    ca_file: str
+    change_marker: str
+
+    def expects_new_nodes(self) -> bool:
+        """Return True while `up` adds or removes servers, which the credentials do not show yet."""
+        try:
+            return 0 <= time.time() - Path(self.change_marker).stat().st_mtime < CHANGE_S
+        except OSError:
+            return False
 
 
 @dataclass(frozen=True)
@@ -47,6 +72,7 @@ class Credentials:
         addresses: the nodes' addresses, by name.
         logins: for Redis by user, and for `sentinel`. A server accepts one of each list.
         proxies: the addresses of the nodes with a proxy, by name; None up to 0.10.0.
+        node: None for services that were installed by hand.
     """
 
     name: str
@@ -61,6 +87,7 @@ class Credentials:
     backup: Backup
     monitor: Monitor
     proxies: dict[str, str] | None = None
+    node: MonitorNode | None = None
 
     @classmethod
     def of(cls, environment: Environment, addresses: Mapping[str, str]) -> Self:
@@ -76,7 +103,7 @@ class Credentials:
             )
             for spec in topology.server_nodes
         )
-        proxy_nodes = environment.whole.topology.nodes_with(PROXY)
+        proxy_nodes = environment.whole.topology.nodes_with(roles.PROXY)
         return cls(
             topology.name,
             {**logins, SENTINEL: _logins(environment, SENTINEL, MONITOR)},
@@ -97,10 +124,11 @@ class Credentials:
         state.write_private(path, self.as_json(indent=2) + "\n")
 
     def as_json(self, indent: int | None = None, **excluded: Any) -> str:
-        """Return the content. It omits unset commands, which earlier releases do not know."""
-        excluded["monitor"] = {
-            key for key in ("notify", "heartbeat") if not getattr(self.monitor, key)
-        }
+        """Return the content. It omits unused keys, which earlier releases do not know."""
+        unset = (key for key in ("notify", "heartbeat") if not getattr(self.monitor, key))
+        excluded["monitor"] = {*unset, "port", "listen"}
+        if not self.node:
+            excluded["node"] = True
         return _FILE.dump_json(self, indent=indent, exclude=excluded).decode()
 
     def open(self, user: str) -> "WatchedSet":
@@ -137,12 +165,19 @@ def read(path: Path) -> Credentials:
     try:
         if path.stat().st_mode & 0o077:
             raise RedisHaError(f"{path}: other users can read this file", fix=f"`chmod 600 {path}`")
-        return _FILE.validate_json(path.read_bytes())
+        return _with_node_ca(_FILE.validate_json(path.read_bytes()))
     except OSError as error:
-        raise RedisHaError(f"{path}: {error.strerror}") from None
+        raise RedisHaError(f"{error.filename or path}: {error.strerror}") from None
     except ValueError:  # its text would show passwords
         problem = f"{path}: not a valid credentials file for this version"
         raise RedisHaError(problem, fix=f"create one with {WRITE}") from None
+
+
+def _with_node_ca(content: Credentials) -> Credentials:
+    if not (content.node and content.tls.is_used):
+        return content
+    trusted = Path(content.node.ca_file).read_text(encoding="utf-8")
+    return replace(content, tls=replace(content.tls, trusted=trusted))
 
 
 def addresses_of(environment: Environment) -> dict[str, str]:
@@ -158,6 +193,28 @@ def of_nodes(environment: Environment) -> Credentials:
     return Credentials.of(environment, {name: node.address for name, node in nodes.items()})
 
 
+def for_units(environment: Environment) -> Credentials:
+    """Return the credentials with the folder and the interval of the backup timer."""
+    own = of_nodes(environment)
+    hours = DAY_HOURS if own.monitor.backup_hours is None else own.monitor.backup_hours
+    return replace(
+        own,
+        backup=replace(own.backup, folder=str(scheduled.folder(environment.topology))),
+        monitor=replace(own.monitor, backup_hours=hours),
+    )
+
+
+def announce_new_nodes(environment: Environment, previous: Environment) -> None:
+    """Tell the installed monitors that servers are about to come or go. A failure is ignored."""
+    old, new = (
+        {node.address for node in one.whole.server_nodes} for one in (previous, environment)
+    )
+    installed = {node.address for node in previous.nodes_with(roles.MONITOR) if node.is_machine}
+    if installed and old != new:
+        nodes = [node for node in environment.nodes.values() if node.address in installed]
+        run_each(nodes, lambda node: node.run("touch", node.path(CHANGE_MARKER), sudo=True))
+
+
 def issued(environment: Environment) -> set[str]:
     """Return the hashes of the last credentials, whether issued here or by a colleague."""
     path = environment.folder / ISSUED
@@ -169,7 +226,21 @@ def issued(environment: Environment) -> set[str]:
 
 def record_issued(environment: Environment) -> list[str]:
     """Record the current credentials as issued; return the nodes where that failed."""
-    text = json.dumps(sorted(_present_hashes(environment))) + "\n"
+    return _record(environment, _present_hashes(environment))
+
+
+def forget_issued(environment: Environment) -> None:
+    """Record that no service has issued credentials any more.
+
+    Raises:
+        RedisHaError: a node keeps its record.
+    """
+    if silent := ", ".join(_record(environment, set())):
+        raise RedisHaError(f"could not record that on {silent}", fix="repeat this command later")
+
+
+def _record(environment: Environment, hashes: set[str]) -> list[str]:
+    text = json.dumps(sorted(hashes)) + "\n"
     state.write_private(environment.folder / ISSUED, text)
     errors = run_each(environment.server_nodes, lambda node: write_file(node, ISSUED_ON_NODE, text))
     return [name for name, error in errors.items() if error]
@@ -190,7 +261,11 @@ def are_outdated(environment: Environment) -> bool:
 
 def report_outdated(environment: Environment, log: Log) -> None:
     """Log a notice if a change has made the services' credentials out of date."""
-    if are_outdated(environment):
+    if not are_outdated(environment):
+        return
+    if environment.topology.nodes_with(roles.MONITOR):
+        log(f"{SERVICES} need new credentials; if you have removed them all, run {FORGET}")
+    else:
         log(f"the monitor and scheduled backups need new credentials: {WRITE} writes them")
 
 

@@ -12,7 +12,7 @@ from redis_ha.cluster.judging.guards import utc
 from redis_ha.errors import Diagnosis, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.kinds import Kind
-from redis_ha.monitor.credentials import WatchedSet
+from redis_ha.monitor.credentials import MonitorNode, WatchedSet
 from redis_ha.monitor.proxies import Proxies
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, WORKSPACE
@@ -37,6 +37,7 @@ class Reading:
     verdict: Verdict
     settings: Monitor
     backup: BackupResult
+    node: MonitorNode | None = None
 
     @property
     def free_percent(self) -> Mapping[str, int]:
@@ -48,13 +49,23 @@ class Reading:
     @property
     def warnings(self) -> list[Diagnosis]:
         """Return the warnings of `status`, then the warnings about backups."""
-        return [*self.verdict.warnings, *self._backup_warnings()]
+        return [*self.verdict.warnings, *map(self._with_node_fix, self._backup_warnings())]
 
     @property
     def findings(self) -> list[Diagnosis]:
         """Return everything that is wrong, which excludes deliberately renamed commands."""
         warnings = (warning for warning in self.warnings if warning.kind != Kind.RENAMED_COMMAND)
         return [*self.verdict.problems, *self.verdict.obstacles, *warnings]
+
+    def _with_node_fix(self, warning: Diagnosis) -> Diagnosis:
+        """A backup on the operator's machine would not end the warning of a node."""
+        if not self.node:
+            return warning
+        unit, name = self.node.backup_unit, self.node.name
+        fix = f"on {name}, see `journalctl -u {unit}`; `sudo systemctl start {unit}` tries again"
+        if warning.kind == Kind.BACKUP_NOT_LOADED:
+            fix = f"`{CMD} provision.monitor` updates the server for that; {fix}"
+        return replace(warning, fix=fix)
 
     def _backup_warnings(self) -> Iterator[Diagnosis]:
         backup, hours = self.backup, self.settings.backup_hours
@@ -100,4 +111,5 @@ def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
         verdict = replace(verdict, findings=[*verdict.findings, *missing])
     topology = environment.topology
     backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))
-    return Reading(verdict, topology.table(Monitor), backup)
+    node = environment.credentials.node if isinstance(environment, WatchedSet) else None
+    return Reading(verdict, topology.table(Monitor), backup, node)

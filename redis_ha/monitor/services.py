@@ -2,12 +2,12 @@
 
 import re
 import shlex
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from redis_ha import secrets, state, templates
 from redis_ha.errors import NotApplicable, RedisHaError
-from redis_ha.monitor.credentials import DAY_HOURS, of_nodes, record_issued
+from redis_ha.monitor.credentials import for_units, record_issued
 from redis_ha.nodes import identity
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
@@ -36,22 +36,19 @@ class Machine:
         program: the path of redis-ha there.
         account: the system user that runs it.
         listen: the address and port of the metrics.
+        server_folder: where the role `monitor` keeps the server that checks backups.
     """
 
     program: str
     account: str
     listen: str
+    server_folder: str = ""
 
     def __post_init__(self) -> None:
         if not re.fullmatch(r"""/[^\x00-\x1f"'\\$%]+""", self.program):
             raise RedisHaError("--program: takes an absolute path without quotes, \\, $ or %")
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]{0,30}", self.account):
             raise RedisHaError("--account: takes the name of a system user")
-
-
-def service_home(name: str) -> Path:
-    """Return the `StateDirectory` of a set's units."""
-    return Path("/var/lib", f"redis-ha-{name}")
 
 
 def write_services(
@@ -66,14 +63,8 @@ def write_services(
     _require_final(environment)
     identity.require_own(environment)
     name = f"redis-ha-{environment.topology.name}"
-    home, installed = service_home(environment.topology.name), f"/etc/{name}.json"
-    own = of_nodes(environment)
-    hours = DAY_HOURS if own.monitor.backup_hours is None else own.monitor.backup_hours
-    own = replace(
-        own,
-        backup=replace(own.backup, folder=str(home / own.backup.folder)),
-        monitor=replace(own.monitor, backup_hours=hours),
-    )
+    own, installed = for_units(environment), f"/etc/{name}.json"
+    hours = own.monitor.backup_hours
     folder.mkdir(parents=True, exist_ok=True)
     file = folder / f"{name}.json"
     state.prepare_secret(file)
@@ -86,7 +77,9 @@ def write_services(
     units = {unit: folder / f"{name}-{unit}" for unit in UNITS if hours or "backup" not in unit}
     context = {"machine": machine, "name": name, "credentials": installed, "environment": own.name}
     for unit, path in units.items():
-        text = templates.render(f"monitor/{unit}.j2", hours=hours, **context)
+        text = templates.render(
+            f"monitor/{unit}.j2", hours=hours, task="monitor.services", **context
+        )
         state.write_private(path, text, PUBLIC)
     log(f"the units run {machine.program} (--program) as the user {machine.account} (--account)")
     if environment.topology.instance:

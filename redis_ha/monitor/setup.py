@@ -10,13 +10,14 @@ from redis_ha.monitor import credentials
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import WORKSPACE
 from redis_ha.providers import ExistingMachines
+from redis_ha.roles import MONITOR
 
 
 def setup_notes(environment: Environment) -> Iterator[Finding]:
-    """Yield a note for each service, until an operator has run `monitor.services`."""
+    """Yield a note for each service, until a node has the role or `monitor.services` has run."""
     if not isinstance(environment.provider, ExistingMachines) or _may_have_services(environment):
         return
-    topology, install = environment.topology, f"install {credentials.SERVICES}"
+    topology, install = environment.topology, f"give a node the role `{MONITOR}`"
     settings = topology.table(Monitor)
     step = install if settings.notify else f"set `monitor.notify`, and {install}"
     yield Finding("monitor", Severity.NOTE, "never set up", step, "a failure would reach no one")
@@ -27,6 +28,8 @@ def setup_notes(environment: Environment) -> Iterator[Finding]:
 
 
 def _may_have_services(environment: Environment) -> bool:
+    if environment.whole.nodes_with(MONITOR):
+        return True
     try:
         return bool(credentials.issued(environment))
     except RedisHaError:  # a note must not fail its command

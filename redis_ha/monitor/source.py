@@ -25,11 +25,18 @@ class Source:
     Args:
         find: returns the set for the next reading.
         folder: for the monitor's own files. Servers without an inventory have none.
+        node: the node that the monitor runs on, if it has the role.
     """
 
     name: str
     find: Find
     folder: Path | None = None
+    node: str = ""
+
+    @property
+    def sender(self) -> str:
+        """Return the name in messages, which tells the monitors of a set apart."""
+        return f"{self.name} via {self.node}" if self.node else self.name
 
     def store(self, subject: str) -> Store:
         return Store(self.folder / f"monitor-{self.name}.{subject}" if self.folder else None)

@@ -63,13 +63,13 @@ def of_reading(reading: Reading) -> Iterator[Symptom]:
         yield Symptom(rules()["RedisHaNoWrites"], finding, is_outage=True)
     for finding in (*verdict.problems, *reading.warnings):
         if rule := rule_for(finding.kind):
-            is_excused = rule.spares_planned_work and _is_planned(finding, verdict)
+            is_excused = rule.spares_planned_work and _is_planned(finding, reading)
             yield Symptom(rule, _for_message(finding), is_excused, _is_outage(finding, verdict))
     if not verdict.is_ready:
         finding = Diagnosis(verdict.failover_line, fix=SEE_STATUS)
         is_by_design = any(warning.kind == Kind.LAYOUT for warning in verdict.warnings)
         # A problem has its own alert, and each message says whether a failover would work.
-        is_excused = is_by_design or bool(verdict.problems) or _is_planned(finding, verdict)
+        is_excused = is_by_design or bool(verdict.problems) or _is_planned(finding, reading)
         yield Symptom(rules()["RedisHaNoFailover"], finding, is_excused)
 
 
@@ -84,13 +84,17 @@ def _for_message(finding: Diagnosis) -> Diagnosis:
     return replace(finding, fix=finding.fix or FIXES.get(finding.kind, SEE_STATUS))
 
 
-def _is_planned(finding: Diagnosis, verdict: Verdict) -> bool:
+def _is_planned(finding: Diagnosis, reading: Reading) -> bool:
+    verdict = reading.verdict
     if not verdict.takes_writes:
         return False
     planned = [warning for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
     if planned and not is_unplanned(finding, planned):
         return True
-    return finding.kind != Kind.PROXY_DOWN and _is_rolling(finding, verdict.snapshot)
+    if finding.kind == Kind.PROXY_DOWN:
+        return False
+    has_new_nodes = reading.node is not None and reading.node.expects_new_nodes()
+    return has_new_nodes or _is_rolling(finding, verdict.snapshot)
 
 
 def _is_rolling(finding: Diagnosis, snapshot: Snapshot) -> bool:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from redis_ha import recover, roles, secrets, state
-from redis_ha.backup import new_set, source, unfinished_restore
+from redis_ha.backup import new_set, scheduled, unfinished_restore
 from redis_ha.backup.source import Source
 from redis_ha.cluster.changing import gate, periods, reachable, wait
 from redis_ha.cluster.changing.gate import Stop
@@ -144,7 +144,7 @@ def up(
     request = replace(run.request, confirm=confirm, only_required=only_required)
     run = replace(run, request=request)
     _log_in(run)
-    opened = source.opened(*backup) if backup else nullcontext()
+    opened = scheduled.opened(environment, *backup) if backup else nullcontext()
     lock = environment.changing(may_downgrade=request.may_downgrade)
     with opened as file, lock, display, _reporting_changes(run):
         nodes = _start_nodes(run, file)
@@ -232,6 +232,7 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None) -> Removal:
 
     if previous:
         audit.extend_lock([node for node in previous.removed if node.name in previous.running])
+        credentials.announce_new_nodes(environment, previous.environment)
     if previous and run.request.keys_fit:  # now, because a rename may stop the servers
         capacity.rewrite_files(*checks.on_previous_set(run, previous))
     if previous and environment.provider.pending_restarts().all_at_once:

@@ -50,8 +50,14 @@ def with_password_of(environment: Environment, user: str) -> list[str]:
         node.name
         for node in _unreachable(environment)
         if not environment.accounts.has_users
-        or any(LOGINS.get(role.name, user) == user for role in roles.of(node.spec))
+        or any(_may_log_in(role, user) for role in roles.of(node.spec))
     ]
+
+
+def _may_log_in(role: Role, user: str) -> bool:
+    if role.name == roles.MONITOR:
+        return user in (users.MONITOR, users.BACKUP)
+    return LOGINS.get(role.name, user) == user
 
 
 def require_none_skipped(environment: Environment, selected: Collection[Role]) -> None:

@@ -32,6 +32,7 @@ from redis_ha.provision import (
     replacement,
     rollout,
     stored_data,
+    uninstall,
 )
 from redis_ha.provision.access import certificates, expiry, firewall, tls, users
 from redis_ha.provision.change import install_changed, make_change, plan_change
@@ -143,6 +144,7 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
     """
     environment, failures = run.environment, {}
     tls.confirm_clients(environment, snapshot, run.request.confirm_tls)
+    uninstall.remove_unlisted_monitors(environment, run.log)
     for role in plan.optional_roles(environment):
         try:
             apply_roles(checks.before_change(replace(run, roles=[role])), snapshot)

@@ -197,6 +197,8 @@ class NodeFile:
         """Return the differing settings, or the lines of a diff."""
         if self.current is None:
             return ["the file is missing"]
+        if self.target.file.is_secret:
+            return ["the content differs"] if self.differs else []
         if self.target.file.is_rewritten:
             settings = config_file.setting_differences(self.text, self.current)
             return [*(f"line {number} is damaged" for number in self.damaged), *map(str, settings)]

@@ -22,8 +22,11 @@ from redis_ha.roles.role import Role, Spec
 OLD_LAYERS = {"doctor": ("checkers/configuration",)}
 """Former names of layers, which a REDIS_HA_ROLES folder may still use."""
 CORE = ("redis", "sentinel", "guard")
-OPTIONAL = COMMANDER, PROXY, WEB, TYPO3 = ("commander", "proxy", "web", "typo3")
+OPTIONAL = ("commander", "proxy", "web", "typo3", "monitor")
+COMMANDER, PROXY, WEB, TYPO3, MONITOR = OPTIONAL
 BUILT_IN = (*CORE, *OPTIONAL)
+REPLACEABLE = (MONITOR,)
+"""Earlier releases left these names free, so a custom role that has one keeps it."""
 MODULE_NAMES = {"roles": "role", "services": "service"}
 """The modules of an optional service whose name differs from their layer."""
 Offer = TypeVar("Offer")
@@ -53,7 +56,7 @@ def names() -> list[str]:
     """Return the names of all roles, without importing them."""
     folder = templates.extra_folder()
     extra = sorted(path.stem for path in (folder / "roles").glob("*.py")) if folder else []
-    return [*BUILT_IN, *extra]
+    return [*dict.fromkeys((*BUILT_IN, *extra))]
 
 
 def _in_order(roles: Iterable[Role]) -> Iterator[Role]:
@@ -106,7 +109,8 @@ class Hook(Generic[Offer]):
 
 @cache
 def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
-    if role in OPTIONAL:
+    is_replaced = role in REPLACEABLE and folder and (folder / "roles" / f"{role}.py").exists()
+    if role in OPTIONAL and not is_replaced:
         return _built_in(f"redis_ha.optional.{role}.{MODULE_NAMES.get(layer, layer)}")
     if role in CORE:
         return _built_in(f"redis_ha.{layer}.{role}") if layer in ("roles", "provision") else None

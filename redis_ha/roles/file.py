@@ -45,6 +45,7 @@ class File:
         is_rewritten: the server rewrites the file. It is compared by meaning, and lines that the
             server has added stay.
         needed: returns True if an inventory needs the file; by default all do.
+        is_secret: a diff does not show its lines.
     """
 
     source: str
@@ -58,6 +59,7 @@ class File:
     process: str = ""
     is_rewritten: bool = False
     needed: Callable[[Any], bool] = in_all
+    is_secret: bool = False
 
     @property
     def is_template(self) -> bool:

@@ -17,6 +17,7 @@ INSTANCES = "/var/lib/redis-sets"
 """The directory with an entry for each named set of a machine."""
 DIRECTORIES = ("config", "tool_config", "proxy_config", "state", "scripts")
 UNIT_PATH = re.compile(rf"{UNITS}/redis-(?P<service>\w+@?)\.service(?P<drop_in>\.d/.+)?")
+MONITOR_PATH = re.compile(rf"(/etc|/opt|{UNITS})/redis-ha-(monitor|backup)\b")
 
 
 @dataclass(frozen=True)
@@ -92,6 +93,10 @@ class Layout:
         return f"{self.account}:{self.group}"
 
     @property
+    def monitor_account(self) -> str:
+        return f"{self.label}-monitor"
+
+    @property
     def as_redis(self) -> tuple[str, ...]:
         """Return the prefix with which root runs a command as the user of the servers."""
         return ("setpriv", f"--reuid={self.account}", f"--regid={self.group}", "--init-groups")
@@ -123,6 +128,8 @@ class Layout:
         }
         if default in exact:
             return exact[default]
+        if MONITOR_PATH.match(default):
+            return default.replace(DEFAULT_LAYOUT.label, self.label, 1)
         if match := UNIT_PATH.fullmatch(default):
             drop_in = (match["drop_in"] or "").replace(DEFAULT_LAYOUT.drop_in, self.drop_in)
             return f"{UNITS}/{self.unit(match['service'])}{drop_in}"
@@ -138,7 +145,11 @@ class Layout:
             DEFAULT_LAYOUT.group: self.group,
             DEFAULT_LAYOUT.proxy_account: self.proxy_account,
         }
-        return self.account if owner == DEFAULT_LAYOUT.account else owner, groups.get(group, group)
+        owners = {
+            DEFAULT_LAYOUT.account: self.account,
+            DEFAULT_LAYOUT.monitor_account: self.monitor_account,
+        }
+        return owners.get(owner, owner), groups.get(group, group)
 
     def as_upload(self) -> dict[str, bytes]:
         """Return `SCRIPT` with these names."""

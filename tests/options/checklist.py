@@ -41,9 +41,9 @@ def covers(subject: str, *, only_options: bool = False) -> Callable[[Test], Test
 
     def decorate(test: Test) -> Test:
         @wraps(test)
-        def checked(**fixtures: Any) -> None:
+        def checked(*instance: Any, **fixtures: Any) -> None:
             _typed.clear()
-            test(**fixtures)
+            test(*instance, **fixtures)
             task = fixtures.get("task", tasks[0])
             missing = [word for word in (task, *options) if (task, word) not in _typed]
             assert not missing, f"no accepted line of `{task}` had {', '.join(missing)}"

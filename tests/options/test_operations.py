@@ -5,6 +5,7 @@ from pathlib import Path
 
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.hosts import Hosts
+from redis_ha.monitor import credentials
 from redis_ha.provision.access.firewall import RULES
 from redis_ha.roles import guard
 from tests.options.checklist import covers
@@ -131,6 +132,14 @@ def test_monitor_counts_the_keys_of_a_precious_database(inv, fake):
     lines = Path("redis.prom").read_text().splitlines()
     (sample,) = (line for line in lines if line.startswith("redis_ha_precious_keys"))
     assert 'db="7"' in sample
+
+
+@covers("monitor.services --removed")
+def test_removed_services_are_forgotten(inv, fake):
+    inv("monitor.services")
+    assert credentials.issued(fake.environment)
+    inv("monitor.services --removed")
+    assert not credentials.issued(fake.environment)
 
 
 @covers("monitor.services --to --listen --account --program")

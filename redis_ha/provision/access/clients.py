@@ -60,6 +60,7 @@ def _is_service(environment: Environment, node: Node, user: str) -> bool:
         not environment.accounts.has_users or LOGINS.get(role.name, user) == user
         for role in roles.of(node.spec)
         if role.name not in (*roles.CORE, roles.PROXY)
+        if role.name != roles.MONITOR  # `is_client` knows its connections by their name
         if any(connection.to == "redis" for connection in role.connections(environment.topology))
     )
 

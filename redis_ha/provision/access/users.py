@@ -107,6 +107,13 @@ def begin_stopped(run: ScriptRun, snapshot: Snapshot) -> ScriptRun:
     return run if phase is environment.phase else _enter(run, phase)
 
 
+def will_have_users(environment: Environment) -> bool:
+    """Return True if the set has ACL users once the inventory is applied."""
+    if next_phase(environment) in (Phase.ADDING, Phase.USERS):
+        return True
+    return starts_with_users(environment.topology) and _is_new(environment)
+
+
 def _is_new(environment: Environment) -> bool:
     """Return True if no Redis or Sentinel has been configured yet."""
     configs = for_each(environment.server_nodes, provision_files.read_configs).values()

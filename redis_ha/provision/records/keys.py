@@ -183,6 +183,8 @@ RULES: Mapping[str, Rule] = {
     "monitor.backup_hours": SHOWN,
     "monitor.notify": SECRET,
     "monitor.heartbeat": SECRET,
+    "monitor.port": SHOWN,
+    "monitor.listen": SHOWN,
     "docker.subnet": SHOWN,
     "docker.system": SHOWN,
     "hosts.user": PERSONAL,

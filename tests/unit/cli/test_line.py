@@ -92,7 +92,7 @@ def test_line_is_translated_for_invoke(typed: str, parsed: str) -> None:
         (
             "logs sentinels",
             "unknown task `logs sentinels` (did you mean `sentinel`?); "
-            "choose from redis, sentinel, guard, commander, proxy, web, typo3",
+            "choose from redis, sentinel, guard, commander, proxy, web, typo3, monitor",
         ),
         (
             "failover --falut kill",

@@ -93,7 +93,7 @@ BROKEN = {
     "unknown role": (
         ('roles = ["redis"]\npriority = 75', 'roles = ["db"]'),
         "nodes[1].roles[0]: input should be 'redis', 'sentinel', 'commander', "
-        "'proxy', 'web' or 'typo3', "
+        "'proxy', 'web', 'typo3' or 'monitor', "
         "not `db`",
     ),
     "name that is no host name": (

@@ -1,0 +1,1 @@
+"""A node that runs the monitor and takes the scheduled backups."""

@@ -1,0 +1,239 @@
+"""Nodes with the role `monitor`, on clean servers. The tests of a class build on each other."""
+
+import json
+import re
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from redis_ha import state
+from redis_ha.nodes.environment import opened
+from redis_ha.optional.monitor.program import LOCK
+from redis_ha.optional.monitor.role import CREDENTIALS, SERVER_FOLDER
+from redis_ha.wait import wait_until
+from tests.options.checklist import covers
+from tests.package.conftest import installed, wheel
+from tests.suites.support import machines as containers
+from tests.suites.support.machines import JUMP, NAME, Machines, container, docker
+from tests.suites.support.monitor_node import APPLICATION, MONITOR, Operator
+
+__all__ = ["installed", "wheel"]
+pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
+
+TLS = "[access]\ntls = true\n"
+CHECKED = r"newest backup \d{4}-.* keys, checked"
+
+
+@pytest.fixture(scope="class")
+def machines(request, tmp_path_factory):
+    """Yield machines with their IPv4 addresses, which a replaced container gets again."""
+    option = request.config.getoption
+    with opened(option("--inventory"), option("--provider")) as environment:
+        try:
+            containers.start(environment)
+            addresses = {name: node.address for name, node in environment.nodes.items()}
+            machines = Machines(environment, addresses, tmp_path_factory.mktemp("owner"))
+            containers.prepare(machines)
+            yield machines
+        finally:
+            shutil.rmtree(state.STATE / NAME, ignore_errors=True)
+            environment.provider.down(purge=True)
+
+
+def check_first_up(operator):
+    assert re.search(f"monitor on app1: {CHECKED}", operator.run("up").out)
+    operator.expect("STARTED")
+    assert len(operator.backups()) == 1
+    assert not re.search("redis|valkey", operator.shell("dpkg-query --show"))
+
+
+class TestFromCheckout:
+    @pytest.fixture
+    def operator(self, machines):
+        return Operator(machines)
+
+    def test_one_up_gives_a_message_and_a_checked_backup(self, operator):
+        operator.write_inventory(f'{TLS}allow_from = ["10.239.255.1/32"]\n{MONITOR}')
+        operator.add_node("app1", APPLICATION, ["proxy", "monitor"])
+        operator.accept_host_keys()
+        check_first_up(operator)
+        assert re.search(CHECKED, operator.run("status", "--json").out)
+        own_server = operator.shell(f"{SERVER_FOLDER}/redis-server --version")
+        assert own_server == operator.shell("redis-server --version", "server1")
+        logins = json.loads(operator.shell(f"cat {CREDENTIALS}"))["logins"].values()
+        assert {login["user"] for (login,) in logins} == {"monitor", "backup"}
+        assert operator.shell(f"stat -c '%U %a' {CREDENTIALS}") == "redis-ha-monitor 400\n"
+
+    def test_rotation_new_ca_and_added_node_need_no_copying(self, operator):
+        pid, password = operator.monitor_pid(), operator.password("user_backup")
+        with operator.visitors():
+            assert "monitor.services" not in operator.attempt("secrets.rotate").err
+            assert operator.password("user_backup") != password
+            assert password not in (operator.state / "hosts/secrets.json").read_text()
+            assert operator.take_backup() == 1
+            operator.give_site_its_password()
+            operator.run("certificates.renew", "--ca", "--yes")
+            assert operator.take_backup() == 1
+            operator.run("diff")
+            operator.add_node("redis4", JUMP, ["redis"])
+            operator.run("up")
+            assert operator.take_backup() == 1
+        assert "redis4" in operator.shell("curl -fsS http://127.0.0.1:9379/metrics")
+        assert operator.monitor_pid() == pid
+        assert operator.messages() == []
+
+    def test_reboot_makes_up_for_a_missed_backup_and_raises_no_alert(self, operator):
+        before = operator.backups()
+        operator.shell(
+            "cd /etc/systemd/system; mkdir redis-ha-backup.timer.d;"
+            "printf '[Timer]\\nRandomizedDelaySec=0\\n' >redis-ha-backup.timer.d/now.conf;"
+            "touch -d '2 days ago' /var/lib/systemd/timers/stamp-redis-ha-backup.timer"
+        )
+        containers.reboot(operator.machines, APPLICATION)
+        operator.expect("STARTED")
+        operator.expect_silence()
+        wait_until(lambda: operator.backups() != before, what="a backup", timeout_s=90)
+
+    def test_set_comes_back_after_the_loss_of_all_redis_servers(self, operator):
+        operator.run("connect", "--", "SET", "session", "kept")
+        assert operator.take_backup() == 2
+        nodes = operator.machines.environment
+        for node in nodes.nodes.values():
+            if node.name != APPLICATION:
+                assert docker("rm", "--force", "--volumes", container(nodes, node))
+                node.close()
+        operator.expect("no Redis or Sentinel answers")
+        containers.start(nodes)
+        containers.prepare(operator.machines)
+        operator.shell("test ! -e /var/lib/redis", "server1")
+        operator.run("up", "--from", "app1:latest")
+        assert "kept" in operator.run("connect", "--", "GET", "session").out
+        assert operator.take_backup() == 2
+
+    def test_purge_keeps_the_backups(self, operator):
+        before = operator.backups()
+        operator.run("down", "--purge-data", "--confirm", NAME)
+        assert operator.backups() == before
+        assert "redis-ha-" not in operator.shell("ls /etc /opt; systemctl list-unit-files")
+
+
+class TestFromPackage:
+    @pytest.fixture
+    def operator(self, machines, installed):
+        return Operator(machines, (str(installed.program),), "production")
+
+    def test_one_up_gives_a_message_and_a_checked_backup(self, operator):
+        operator.write_inventory(TLS + MONITOR)
+        operator.add_node("app1", APPLICATION, ["monitor"])
+        operator.accept_host_keys()
+        check_first_up(operator)
+        assert " 0 changed" in operator.run("provision.monitor").out
+
+    @covers("logs.monitor")
+    def test_log_shows_the_message(self, operator):
+        assert "sent: [redis-ha production via app1]" in operator.run("logs.monitor").out
+
+    def test_restore_fetches_a_backup_from_the_node(self, operator):
+        operator.run("connect", "--", "SET", "session", "kept")
+        operator.take_backup()
+        operator.run("connect", "--", "SET", "session", "spoiled")
+        newest = f"app1:{operator.backups()[-1]}"
+        assert newest in operator.attempt("restore", "app1:newest", "--check").error
+        operator.run("restore", newest, "--confirm", operator.name)
+        assert "kept" in operator.run("connect", "--", "GET", "session").out
+
+    @covers("provision.monitor")
+    def test_failed_update_changes_nothing_and_the_operators_packages_work(self, operator):
+        operator.shell("cd /opt/redis-ha-monitor; mv release-* old; ln -sfT old current")
+        operator.shell("mkdir /srv/packages")
+        pid, files = operator.monitor_pid(), f"ls -l /opt/redis-ha-monitor; cat {CREDENTIALS}"
+        before = operator.shell(files)
+        operator.edit("[hosts]\n", '[hosts]\npackages = "/srv/packages"\n')
+        operator.edit("TOKEN", "TOKEN2")
+        diff = operator.attempt("diff").out
+        assert "credentials.json" in diff
+        assert "TOKEN" not in diff
+        assert "`hosts.packages`" in operator.attempt("provision.monitor").error
+        assert (operator.monitor_pid(), operator.shell(files)) == (pid, before)
+
+        operator.copy(LOCK, "/srv")
+        operator.shell(
+            "cd /srv; python3 -m venv tools;"
+            "tools/bin/pip -q download --only-binary=:all: -r monitor.txt -d packages"
+        )
+        operator.run("provision.monitor")
+        assert operator.monitor_pid() != pid
+        operator.edit('packages = "/srv/packages"\n', "")
+
+    def test_units_installed_by_hand_stay_until_the_change_over(self, operator):
+        folder = operator.machines.folder / "units"
+        options = (f"--to={folder}", "--account=ops", "--program=/bin/true")
+        commands = operator.run("monitor.services", *options).out
+        operator.copy(folder, "/srv/units", "server1")
+        operator.shell(commands.replace(str(folder), "/srv/units"), "server1")
+        operator.shell(f"sudo -u ops install -D /dev/null {operator.home}/backups/a.rdb", "server1")
+        operator.edit('["redis"]', '["redis", "monitor"]')
+        refusal = operator.attempt("up")
+        assert "installed by hand" in refusal.error
+        operator.shell("\n".join(re.findall(r"(?m)^ +(sudo .*)", refusal.err)), "server1")
+        operator.run("monitor.services", "--removed")
+        assert re.search(f"monitor on redis1: {CHECKED}", operator.run("up").out)
+        operator.expect("STARTED", "redis1", "server1")
+        assert "a.rdb" in operator.backups("server1")
+
+    def test_removing_the_role_and_leaving_keep_the_backups(self, operator):
+        before = [*map(operator.backups, ("server1", APPLICATION))]
+        operator.edit('["redis", "monitor"]', '["redis"]')
+        operator.run("up")
+        assert operator.monitor_pid()
+        operator.run("leave", "--yes")
+        assert [*map(operator.backups, ("server1", APPLICATION))] == before
+        for machine in ("server1", APPLICATION):
+            assert "redis-ha-" not in operator.shell("ls /etc /opt /etc/systemd/system", machine)
+
+
+class TestNamedSets:
+    @pytest.fixture
+    def operator(self, machines, installed):
+        return Operator(machines, (str(installed.program),), "sessions")
+
+    def test_set_without_users_asks_first(self, operator):
+        operator.write_inventory(f"[access]\nusers = false\n{MONITOR}")
+        operator.add_node("app1", APPLICATION, ["monitor"])
+        operator.accept_host_keys()
+        assert "the password that allows everything" in operator.attempt("up").error
+        operator.run("up", "--yes")
+        operator.expect("STARTED")
+        operator.run("provision.monitor")
+
+    def test_users_and_tls_come_later_and_the_role_hides_no_client(self, operator):
+        address, password = operator.machines.addresses["server1"], operator.password("redis")
+        client = f"exec 3<>/dev/tcp/{address}/6379; echo AUTH {password} >&3; cat <&3"
+        operator.shell(f"systemd-run --unit=client bash -c '{client}'")
+        operator.edit("users = false", "users = true\ntls = true")
+        assert f"{operator.machines.addresses[APPLICATION]} is" in operator.attempt("up").error
+        operator.shell("systemctl stop client")
+        operator.run("up")
+        assert password not in operator.shell(f"cat {CREDENTIALS}")
+        assert operator.take_backup() == 0
+        operator.run("diff")
+
+    def test_second_set_shares_the_node(self, operator):
+        cache, pid = replace(operator, name="cache"), operator.monitor_pid()
+        cache.write_inventory(f'[redis]\nport = 6380\n[backup]\nfolder = "/srv/cache"\n{MONITOR}')
+        text = cache.inventory.read_text().replace("26379", "26380")
+        cache.inventory.write_text(f'instance = "cache"\n{text}')
+        cache.add_node("app1", APPLICATION, ["monitor"])
+        cache.accept_host_keys()
+        assert "`monitor.port`" in cache.attempt("up").error
+        cache.edit("[monitor]\n", "[monitor]\nport = 9380\n")
+        assert re.search(CHECKED, cache.run("up").out)
+        cache.expect("STARTED")
+        cache.edit("[monitor]\n", "[monitor]\nbackup_hours = 0\n")
+        cache.run("provision.monitor")
+        assert "redis-cache-backup" not in cache.shell("systemctl list-unit-files")
+        cache.run("down", "--purge-data", "--confirm", "cache")
+        assert cache.shell("stat -c %U /srv/cache/*.rdb") == "redis-cache-monitor\n"
+        assert operator.monitor_pid() == pid
+        assert operator.messages() == []
