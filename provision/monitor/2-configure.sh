@@ -18,7 +18,7 @@ FOLDER=/opt/$SET_LABEL-monitor
 BACKUP=$SET_LABEL-backup
 HAS_NEW_SERVER=
 
-as_monitor() { (cd / && setpriv --reuid="$ACCOUNT" --regid="$ACCOUNT" --init-groups "$@"); }
+as_monitor() { (cd / && HOME=/nonexistent setpriv --reuid="$ACCOUNT" --regid="$ACCOUNT" --init-groups "$@"); }
 
 install_tools() {
 	local tool
