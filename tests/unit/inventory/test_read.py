@@ -69,7 +69,7 @@ BROKEN = {
     "unknown key of a node": (
         ("host = 12", "host = 12\nport = 1"),
         "nodes[1].port: unknown key (did you mean `port` in `[redis]` or `[commander]` or "
-        "`[proxy]` or `[web]` or `[hosts]`?); "
+        "`[proxy]` or `[web]` or `[monitor]` or `[hosts]`?); "
         "valid keys are address, host, login, memory_mb, name, priority, "
         "roles, sentinels",
     ),

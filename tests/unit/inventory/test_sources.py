@@ -235,8 +235,8 @@ PLACES = {
         SITE.replace('roles = ["web"]', 'roles = ["db"]'),
         BASE,
         "base.toml: nodes[2].roles[0]: input should be 'redis', 'sentinel', "
-        "'commander', 'proxy', 'web' "
-        "or 'typo3', not `db`",
+        "'commander', 'proxy', 'web', "
+        "'typo3' or 'monitor', not `db`",
     ),
     "both files": (
         SITE.replace("databases = 4", "databases = 0"),
