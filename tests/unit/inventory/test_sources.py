@@ -236,7 +236,7 @@ PLACES = {
         BASE,
         "base.toml: nodes[2].roles[0]: input should be 'redis', 'sentinel', "
         "'commander', 'proxy', 'web', "
-        "'typo3' or 'site', not `db`",
+        "'typo3', 'site' or 'monitor', not `db`",
     ),
     "both files": (
         SITE.replace("databases = 4", "databases = 0"),
