@@ -59,6 +59,12 @@ def names() -> list[str]:
     return [*dict.fromkeys((*BUILT_IN, *extra))]
 
 
+def is_replaced(name: str) -> bool:
+    """Return True if a custom role takes the place of the built-in one with this name."""
+    folder = templates.extra_folder()
+    return name in REPLACEABLE and folder is not None and (folder / f"roles/{name}.py").exists()
+
+
 def _in_order(roles: Iterable[Role]) -> Iterator[Role]:
     """Yield each role after the roles in its field `after`, otherwise in the given order."""
     waiting = list(roles)
@@ -109,8 +115,7 @@ class Hook(Generic[Offer]):
 
 @cache
 def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
-    is_replaced = role in REPLACEABLE and folder and (folder / "roles" / f"{role}.py").exists()
-    if role in OPTIONAL and not is_replaced:
+    if role in OPTIONAL and not is_replaced(role):
         return _built_in(f"redis_ha.optional.{role}.{MODULE_NAMES.get(layer, layer)}")
     if role in CORE:
         return _built_in(f"redis_ha.{layer}.{role}") if layer in ("roles", "provision") else None
