@@ -113,7 +113,7 @@ def _require_accepted(environment: Environment, server: Server) -> None:
     """Refuse a password that a server rejects, as after an interrupted rotation."""
     account = environment.accounts.of(server.role, APP)
     login = {"user": account.user or None, "password": account.password}
-    options = {**environment.client_options(server.role), **login, "via": environment.connect}
+    options = {**environment.tls.client_options(), **login, "via": environment.connect}
     with suppress(Unreachable, ServerRefused):
         try:
             with connection(server.name, server.node.address, server.port, **options) as client:
