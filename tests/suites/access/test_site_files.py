@@ -9,6 +9,7 @@ from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.provision.access.certificates import store_of
 from redis_ha.roles.users import APP, secret
 from tests.suites.support import move
+from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import started
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
@@ -32,7 +33,8 @@ tls = false
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with started(tmp_path_factory.mktemp("site") / "site-files.toml", 167, TABLES) as nodes:
+    inventory = tmp_path_factory.mktemp("site") / "site-files.toml"
+    with started(inventory, 167, TABLES, provided(move.REDIS_7)) as nodes:
         yield nodes
 
 
