@@ -12,6 +12,7 @@ from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.tls import Tls, TlsPhase
 from redis_ha.optional.monitor import provision
 from redis_ha.provision import application_servers
+from redis_ha.provision.access import clients
 
 
 @pytest.fixture
@@ -60,6 +61,14 @@ def test_change_of_nodes_excuses_a_stopped_server_for_a_while(
     now = replace(now, node=replace(own, change_marker=str(marker)))
     found = (one for one in symptoms.of_reading(now) if "redis3 is down" in str(one.finding))
     assert next(found).is_excused is is_excused
+
+
+@pytest.mark.parametrize("phase", [Phase.USERS, Phase.ONE_PASSWORD])
+@pytest.mark.parametrize("user", ["app", "monitor", "default"])
+def test_role_hides_no_client_on_its_node(fake, node, phase, user):
+    source = f"{node.address}:40000"
+    connections = {source: {"addr": source, "user": user}}
+    assert clients._direct(fake.environment.planned(phase), node, connections) == {source}
 
 
 @pytest.mark.usefixtures("in_production")
