@@ -145,7 +145,9 @@ class TestFromPackage:
 
     @covers("provision.monitor")
     def test_failed_update_changes_nothing_and_the_operators_packages_work(self, operator):
-        operator.shell("cd /opt/redis-ha-monitor; mv release-* old; ln -sfT old current")
+        operator.shell(
+            "cd /opt/redis-ha-monitor; mv release-* release-0; ln -sfT release-0 current"
+        )
         operator.shell("mkdir /srv/packages")
         pid, files = operator.monitor_pid(), f"ls -l /opt/redis-ha-monitor; cat {CREDENTIALS}"
         before = operator.shell(files)
