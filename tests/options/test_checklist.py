@@ -8,13 +8,14 @@ from invoke import Collection, task
 
 from redis_ha.cli import namespace
 from tests.options.checklist import covers, record, untested
-from tests.suites.production import test_monitor_node
+
+NEEDS_SYSTEMD = "tests.suites.production.test_monitor_node"
 
 
 def test_every_task_and_option_has_a_test():
     files = Path(__file__).parent.glob("test_*.py")
     modules = [vars(import_module(f"tests.options.{file.stem}")) for file in files]
-    modules.append(vars(test_monitor_node.TestFromPackage))  # that role needs systemd
+    modules.append(vars(import_module(NEEDS_SYSTEMD).TestFromPackage))
     tests = [module[name] for module in modules for name in module if name.startswith("test_")]
     assert untested(namespace(), tests) == set(), "add a test with `@covers` to tests/options"
 
