@@ -74,6 +74,7 @@ def test_upgrade_installs_newer_valkey(inv, machines):
     suffix = "+ha3" if "tls = true" in inv.inventory.read_text() else "+ha2"
     repack(machines.environment.sentinel_nodes, "offer", suffix)
     succeeded(inv("upgrade"))
+    repack(machines.environment.sentinel_nodes, "keep")
     assert shell(machines, "dpkg-query --show valkey-server").strip().endswith(suffix)
     assert shell(machines, "systemctl is-enabled valkey-server || true").strip() == "disabled"
     assert wait_for_status(inv)["warnings"] == []

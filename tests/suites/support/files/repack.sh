@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Offer the Redis packages of Debian with a higher version, on a node.
-# usage: repack.sh offer SUFFIX [sound|postinst|binary] | repack.sh withdraw | repack.sh undo
+# usage: repack.sh offer SUFFIX [sound|postinst|binary] | repack.sh withdraw|keep|undo
 #   offer     create a local repository with the packages. `postinst` and `binary` break the
 #             installation script or the program. apt then has no other source: it would need
 #             seconds to read the lists of Debian after each change.
 #   withdraw  empty the repository
+#   keep      give apt the sources of the distribution again, and keep what is installed
 #   undo      install the packages of the distribution again, without a restart
 set -euo pipefail
 
@@ -48,6 +49,10 @@ offer() {
 
 withdraw() {
 	: >"$FOLDER/sources.list"
+}
+
+keep() {
+	rm "$SETTINGS"
 }
 
 undo() {
