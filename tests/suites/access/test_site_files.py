@@ -73,6 +73,10 @@ def test_missing_file_is_drift(nodes, folder):
 
 
 def test_single_password_rotates(nodes, folder):
+    # The fixture keeps logging in to the Sentinels, so it is a client with the old password.
+    assert "clients may still use old passwords" in nodes.inv("secrets.rotate").error
+    assert_current(nodes, folder)
+    nodes.environment.reload_secrets()
     nodes.run("secrets.rotate")
     assert_current(nodes, folder)
 
