@@ -7,12 +7,13 @@
 load stubs
 load nodes
 
-READERS=(awk bash cat cmp cut date dirname env grep head ls paste readlink realpath sha256sum sort stat tail tr)
+READERS=(awk bash cat cmp cut date dirname env grep head ls paste pwd readlink realpath sha256sum sort stat tail tr)
 # The calls of stubs that change nothing. The search for newer packages has to fetch their lists.
 QUERIES=(
 	'systemctl (is-|show )' 'supervisorctl .* status ' 'apt-get (-s |.* update$)' 'dpkg-query '
 	'rpm (-q|--quiet -q|--eval) ' 'dnf -q (module list|--refresh check-update) ' 'restorecon -Rinv '
 	'mariadb .* --execute (SELECT|SHOW) ' 'haproxy (-c |-v)' 'node --version' '(runuser .*)?php .*typo3-state.php'
+	'python3 -I -c import (ensurepip$|sys; sys.exit)'
 	'(find|sed|getent|id|lslocks|matchpathcon|selinuxenabled|systemd-detect-virt) '
 )
 CHANGING_OPTIONS='^(find|sed) .*-(i|delete|exec) '
@@ -26,9 +27,11 @@ setup() {
 	add_file /etc/redis/redis.conf new restart redis
 	add_file /etc/systemd/system/redis-guard.service new restart redis
 	for name in digest index.html; do echo new >"$payload/$name"; done
-	for name in "${READERS[@]}"; do ln -s "$(command -v "$name")" "$limited"; done
+	for name in home backups; do echo "$machine/var/lib/$name" >"$payload/$name"; done
+	: >"$payload/tools"
+	for name in "${READERS[@]}"; do ln -s "$(type -P "$name")" "$limited"; done
 	for name in find sed; do stub "$name" "exec $(command -v "$name") \"\$@\""; done
-	for name in getent haproxy id lslocks mariadb selinuxenabled; do stub "$name" ''; done
+	for name in getent haproxy id lslocks mariadb python3 selinuxenabled; do stub "$name" ''; done
 	stub matchpathcon 'echo "$2"'
 	stub restorecon 'echo "Would relabel"'
 	stub systemd-detect-virt 'exit 1'
@@ -76,6 +79,7 @@ check_all() {
 		[[ -z ${EXCEPT-} || ! $script =~ $EXCEPT ]] || continue
 		options=(--check)
 		[[ $script != */take-down.sh ]] || options=(purge-data --name dump.rdb --check)
+		[[ $script != */login.sh ]] || options+=(--root "$root" --folder /etc/redis-ha/typo3 --from "$payload" digest)
 		! grep -q parse_role "$1/$script" || options+=(--files "$files" --payload "$payload" "${PROCESSES[@]}" "${@:2}")
 		found=$(changes "$1/$script" "${options[@]}")
 		[ -z "$found" ] || { echo "$script: $found" && return 1; }
