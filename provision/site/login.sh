@@ -88,7 +88,7 @@ keep_foreign() {
 	echo "note the former $1 is in $copy"
 }
 
-# replace NAME - prepare the file in a folder that nobody else can write to, and rename it
+# replace NAME - write the file in a private folder, and rename it into place
 replace() (
 	staging=$(mktemp -d .redis-ha.XXXXXX 2>&1) || die "cannot write $FOLDER: ${staging##*: }"
 	enter "$staging"

@@ -136,7 +136,7 @@ final class Site
         }
         $options = (array)($handler['options'] ?? []);
         $renamed = ['hostname' => $options['host'] ?? null, 'password' => $options['authentication'] ?? []];
-        // It tries no write, because a replica would refuse that before it has told its role.
+        // Probe with a read: a write would fail on a replica before we learn its role.
         return new Server($renamed + $options, ['EXISTS', 'redis-ha']);
     }
 
