@@ -340,11 +340,14 @@ def _restart_stalled_sentinels(environment: Environment, log: Log) -> Snapshot:
 
     Such a Sentinel sends no PING and does not reconnect until its clock has caught up.
     """
+    from redis_ha.provision import checks  # slow to import, and not needed by `status`
+
     snapshot = query.read_snapshot(environment)
     for sentinel in snapshot.sentinels:
         if sentinel.set_back_s > health.TILT_S:
             node = environment.node(sentinel.node)
             process = next(server for server in node.servers if server.port == sentinel.port)
+            checks.before_sentinel_restart(environment, node.name)
             work = partial(node.units.restart, process.name)
             gate.at_once(environment, Intent.IN_PLACE, log, [Stop(node, [process.name])], work)
             log(f"Sentinel {sentinel.name} was restarted because its clock was set back")

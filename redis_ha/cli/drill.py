@@ -102,12 +102,16 @@ def _client_kinds(clients: str, mode: str) -> tuple[str, ...]:
 
 
 @contextmanager
-def _prepared(environment: Environment, mode: str) -> Iterator[Environment]:
-    """Lock the environment, and switch its TYPO3 site to the mode temporarily."""
+def _prepared(
+    environment: Environment, plans: Sequence[DrillPlan], mode: str
+) -> Iterator[Environment]:
+    """Lock and check the environment, and switch its TYPO3 site to the mode temporarily."""
     from redis_ha.drill.hooks import TEMPORARY_MODE
+    from redis_ha.drill.plan import before_drills
 
     unfinished_undo.confirm(environment)
     with environment.changing():
+        environment = before_drills(environment, plans, output.note)
         if not mode:
             yield environment
             return
@@ -190,7 +194,7 @@ def failover(
     plan = replace(plan, site=_explore(environment, site, requests), handover=not no_handover)
     competitors = conditions.competing_processes()
     with (
-        _prepared(environment, mode) as prepared,
+        _prepared(environment, [plan], mode) as prepared,
         drill_tables.LiveDrill(f"{fault} {plan.spec}") as live,
     ):
         drill = drill_run.run_drill(
@@ -276,7 +280,7 @@ def drill(
     )
     visited = _explore(environment, site, requests)
     competitors = conditions.competing_processes()
-    with _prepared(environment, mode) as prepared:
+    with _prepared(environment, plans, mode) as prepared:
         drills = _run_series(prepared, [replace(plan, site=visited) for plan in plans], folder)
     pairs = zip(plans, drills, strict=True)
     failed = [plan.name for plan, result in pairs if result.fails]

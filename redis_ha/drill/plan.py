@@ -22,7 +22,7 @@ from redis_ha.faults.target import REDIS, SENTINEL, Target, make_target
 from redis_ha.inventory import Inventory
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.providers import loses_cache
+from redis_ha.providers import Log, loses_cache
 from redis_ha.roles import TYPO3
 
 
@@ -178,6 +178,24 @@ def check_drill(environment: Environment, plan: DrillPlan) -> Expected:
     master = environment.topology.first_master.name
     target = make_target(environment, plan.spec, plan.kind.affects, master)
     return expected_result(plan.injection(target))
+
+
+def before_drills(environment: Environment, plans: Sequence[DrillPlan], log: Log) -> Environment:
+    """Check that every server would start again, since any fault may end with a restart.
+
+    Returns:
+        The environment with the settings that the servers have. Edits of them stay pending.
+
+    Raises:
+        RedisHaError: as for `checks.before_change`.
+    """
+    from redis_ha.provision import checks, pending_edits  # slow to import
+    from redis_ha.provision.plan import with_dependencies
+
+    environment = checks.before_restart(environment)
+    if any(plan.kind.provisions for plan in plans):
+        pending_edits.announce(environment, with_dependencies(REDIS), log)
+    return environment
 
 
 ONLY_BY_NAME = ("sentinel-failover", "upgrade", "restore")

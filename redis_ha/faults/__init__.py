@@ -40,6 +40,7 @@ class Fault:
         setup: a context manager around all rounds; undoes what they leave.
         has_one_round: a second round would have nothing to do.
         is_planned: an operator's command, not a failure.
+        provisions: it installs the files of Redis and Sentinel.
         hits_machine: it acts on the network, the disk, the power or the packages of a machine.
     """
 
@@ -57,6 +58,7 @@ class Fault:
     setup: Callable[[Environment], AbstractContextManager[object]] = nullcontext
     has_one_round: bool = False
     is_planned: bool = False
+    provisions: bool = False
     hits_machine: bool = False
 
 
@@ -181,12 +183,14 @@ FAULTS: dict[str, Fault] = {
         partial(planned.change_setting, change=planned.change_memory),
         leads_to="stays",
         setup=partial(planned.restore_setting, setting="maxmemory"),
+        provisions=True,
     ),
     "setting-restart": PLANNED(
         "all nodes get a setting that needs a restart (`databases`)",
         partial(planned.change_setting, change=planned.change_databases),
         leads_to="switchover",
         setup=partial(planned.restore_setting, setting="databases"),
+        provisions=True,
     ),
     "upgrade": PLANNED(
         "all nodes get newer packages, one at a time, if there are any",

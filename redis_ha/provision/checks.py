@@ -40,6 +40,7 @@ from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.replacement import PreviousSet
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import sentinel
 
 
 class Scope(Enum):
@@ -93,15 +94,20 @@ def before_restart(environment: Environment) -> Environment:
     return before_change(run, Scope.RESTART).environment
 
 
+def before_sentinel_restart(environment: Environment, node: str) -> None:
+    """Call `before_change` for a command that restarts only the Sentinels of one node."""
+    run = ScriptRun(environment, [sentinel.ROLE], lambda _: None, no_log, only_on=frozenset({node}))
+    before_change(run, Scope.RESTART)
+
+
 def before_new_credentials(environment: Environment, log: Log) -> Environment:
     """Call `before_change` for a command that provisions all roles, but only for their logins.
 
-    It leaves edits of `[redis]` and `[sentinel]` pending, and lists the others.
+    It leaves edits of `[redis]` and `[sentinel]` pending, and lists the others and edited templates.
     """
     environment = pending_edits.left_pending(environment)
     run = ScriptRun(environment, plan.available_roles(environment), lambda _: None, log)
-    if keys := pending_edits.describe(before_change(run).environment, run.roles):
-        log(f"this also applies {keys} of the inventory")
+    pending_edits.announce(before_change(run).environment, run.roles, log)
     return environment
 
 

@@ -13,16 +13,17 @@ from pydantic import ValidationError
 
 from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.reading.config_file import MONITOR, SettingDiff
-from redis_ha.concurrency import for_each
+from redis_ha.concurrency import for_any, for_each
 from redis_ha.errors import NotApplicable
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.files import NODES
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines
+from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import files, records
 from redis_ha.provision.access import users
+from redis_ha.provision.current_master import master_in_files
 from redis_ha.provision.records.diff import differences
 from redis_ha.provision.records.files import ACCESS
 from redis_ha.provision.records.keys import tables_of
@@ -72,6 +73,23 @@ def describe(environment: Environment, roles: Sequence[Role]) -> str:
     if users.next_phase(environment) is not environment.phase:
         keys.add("access.users")
     return quoted(sorted(keys))
+
+
+def announce(environment: Environment, roles: Sequence[Role], log: Log) -> None:
+    """List what provisioning these roles will change, for a command that has another purpose."""
+    if keys := describe(environment, roles):
+        log(f"this also applies {keys} of the inventory")
+    if paths := outdated_files(environment, roles):
+        log(f"this also updates files that differ from their templates: {', '.join(paths)}")
+
+
+def outdated_files(environment: Environment, roles: Sequence[Role]) -> list[str]:
+    """Return the paths of the files that provisioning these roles would change on any node."""
+    master = master_in_files(environment) or environment.topology.first_master.name
+    by_node = for_any(
+        environment.nodes.values(), lambda node: files.read_files(environment, node, master, roles)
+    )
+    return sorted({file.path for of_node in by_node.values() for file in of_node if file.differs})
 
 
 def quoted(keys: Sequence[str]) -> str:

@@ -6,8 +6,12 @@ from dataclasses import replace
 import pytest
 
 import tasks
+from redis_ha import faults
 from redis_ha.cli.effects import is_changing
+from redis_ha.drill.plan import DrillPlan, before_drills
 from redis_ha.errors import RedisHaError
+from redis_ha.faults.target import make_target
+from redis_ha.inventory.hosts import Hosts
 from redis_ha.inventory.model import Backup
 from redis_ha.provision import pending_edits
 from tests.unit.procedures import sets, table
@@ -107,6 +111,29 @@ def test_server_that_refuses_its_installed_file_is_left_running(empty, name):
     with pytest.raises(RedisHaError, match=r"redis3: .*left running; correct /etc/redis/sentinel"):
         PROCEDURES[name].run(empty)
     assert empty.events == []
+
+
+@pytest.mark.parametrize("name", ["failover", "drill"])
+def test_drill_kills_no_server_that_refuses_its_installed_file(empty, name):
+    Procedure(sets.with_one_password, tables=(Hosts(allow=(name,)),)).prepare(empty)
+    damage(empty, ["redis1"], "redis", lambda text: text + b"tcp-keepalve 60\n")
+    with pytest.raises(RedisHaError, match=r"redis1: .*left running; correct /etc/redis/redis"):
+        empty.run(name, confirm="default")
+    assert empty.events == []
+
+
+def test_drill_of_a_setting_leaves_edits_pending(fake, tmp_path):
+    change_redis(fake, databases=32, directives=TYPO)
+    environment = before_drills(fake.environment, [DrillPlan("setting", tmp_path)], fake.log)
+    fault = faults.named("setting")
+    target = make_target(environment, "master", fault.affects, "redis1")
+    with fault.setup(environment), fault.inject(target):
+        assert fake.master.settings["databases"] == "16"
+    assert pending_edits.of_servers(fake.environment) == [
+        "redis.databases",
+        "redis.directives.tcp-keepalve",
+    ]
+    assert fake.restarts() == []
 
 
 def test_upgrade_tests_the_file_with_the_new_package_before_the_restart(empty, monkeypatch):

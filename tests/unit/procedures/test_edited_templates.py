@@ -1,9 +1,12 @@
 """Lines are added to the templates of Redis and Sentinel, and removed from them."""
 
+from pathlib import Path
+
 import pytest
 
 from redis_ha import templates
 from redis_ha.cluster.reading import config_file
+from redis_ha.drill.plan import DrillPlan, before_drills
 from redis_ha.errors import ConfirmationNeeded, RedisHaError
 from redis_ha.operations import drift, lifecycle
 from redis_ha.provision import records
@@ -56,6 +59,25 @@ def test_removed_line_stops_applying_unless_an_operator_has_changed_it(fake, edi
     assert nodes_with(fake, "maxclients") == ["redis3"]
     assert fake.redis("redis1").settings["maxclients"] == "10000"
     assert not drift.examine(fake.environment).drifted
+
+
+LISTED = "this also updates files that differ from their templates: "
+COMMANDS = {
+    "rotation": lambda fake: fake.run("secrets.rotate", revoke=True),
+    "new CA": lambda fake: fake.run("certificates.renew", ca=True, yes=True),
+    "drill": lambda fake: before_drills(fake.environment, [DrillPlan("setting", Path())], fake.log),
+}
+
+
+@pytest.mark.parametrize("command", COMMANDS.values(), ids=COMMANDS)
+def test_command_with_another_purpose_lists_the_files_of_edited_templates(empty, edit, command):
+    fake = sets.with_tls(empty)
+    fake.run("switchover")
+    command(fake)
+    assert not [line for line in fake.lines if line.startswith(LISTED)]
+    edit(add="maxclients 300")
+    command(fake)
+    assert [line for line in fake.lines if line.startswith(LISTED)] == [LISTED + CONFIG]
 
 
 def test_shipped_line_is_removed_and_stays_if_an_operator_adds_it_again(fake, edit):

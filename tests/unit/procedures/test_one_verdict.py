@@ -13,7 +13,7 @@ from redis_ha.cluster.judging.guards import FULL_PROXY
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.doctor import run as doctor
-from redis_ha.errors import CheckFailed
+from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.guard.disk import ALARM
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
 from redis_ha.operations import maintenance, rotation, status
@@ -367,7 +367,9 @@ def test_record_has_no_password_or_hash(fake):
     assert not any(word in text for word in (hashed, fake.environment.secrets["user_replica"]))
 
 
-def test_heal_restarts_a_sentinel_whose_clock_was_set_back(fake, monkeypatch):
+@pytest.fixture
+def clock_set_back(fake, monkeypatch):
+    """Stall the Sentinel of redis3 until it restarts."""
     read, stalled = query.read_snapshot, fake.machine("redis3").running["sentinel"]
 
     def read_snapshot(*arguments, **options):
@@ -379,6 +381,18 @@ def test_heal_restarts_a_sentinel_whose_clock_was_set_back(fake, monkeypatch):
 
     monkeypatch.setattr(query, "read_snapshot", read_snapshot)
     monkeypatch.setattr(recover, "repair", lambda *_: None)
+
+
+@pytest.mark.usefixtures("clock_set_back")
+def test_heal_leaves_a_sentinel_running_that_refuses_its_file(fake):
+    fake.machine("redis3").files["/etc/redis/sentinel.conf"] += b"tcp-keepalve 60\n"
+    with pytest.raises(RedisHaError, match=r"redis3: .*left running; correct /etc/redis/sentinel"):
+        status.heal(fake.environment, fake.log)
+    assert [event for event in fake.events if " stop " in event] == []
+
+
+@pytest.mark.usefixtures("clock_set_back")
+def test_heal_restarts_a_sentinel_whose_clock_was_set_back(fake):
     problems = status.read_status(fake.environment).found.problems
     assert kinds(problems) == [("clock_set_back", "redis3")]
     assert status.heal(fake.environment, fake.log).problems == []
