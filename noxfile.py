@@ -2,7 +2,7 @@
 
 nox -s failover           one session, on every provider that this machine has
 nox -s 'failover(local)'  on one provider; options after `--` go to pytest
-nox -t rest               a whole tier; also `nightly` and `weekly`. Add -l to list every session
+nox -t rest               a whole tier; also `nightly` and `weekly`. Add -l to list its sessions
 """
 
 import os
@@ -43,8 +43,9 @@ from tests.runner.nox_sessions import (
     run_bats,
     run_command,
     run_pytest,
-    select_tests_of,
+    tags_of,
 )
+from tests.runner.sessions import select_tiers
 
 nox.options.default_venv_backend = "none"  # suites run in the locked .venv that nox runs in
 nox.options.error_on_external_run = True
@@ -91,7 +92,7 @@ def failover(session: nox.Session, provider: str) -> None:
     run_pytest(session, "tests/suites/failover/test_failover.py", f"--provider={provider}")
 
 
-@nox.session(tags=["quick"])
+@nox.session(tags=tags_of("unit"))
 def unit(session: nox.Session) -> None:
     """The library without nodes."""
     workers = ("--numprocesses=auto", "--dist=worksteal")
@@ -99,7 +100,7 @@ def unit(session: nox.Session) -> None:
     run_pytest(session, *selection, "--quiet", *workers, *BARE_PATH)
 
 
-@nox.session(tags=["quick"], venv_backend="virtualenv", reuse_venv=True)
+@nox.session(tags=tags_of("lint"), venv_backend="virtualenv", reuse_venv=True)
 def lint(session: nox.Session) -> None:
     """Style, types, imports, shell scripts, workflows and docs."""
     found = (str(path) for kind in SCRIPT_PATTERNS for path in Path().glob(f"[!.]*/**/{kind}"))
@@ -118,19 +119,19 @@ def lint(session: nox.Session) -> None:
     session.run("pytest", "--quiet", "tests/lint")
 
 
-@nox.session(tags=["quick"])
+@nox.session(tags=tags_of("shell"))
 def shell(session: nox.Session) -> None:
     """The shell scripts, with bats."""
     run_bats(session, slow=False)
 
 
-@nox.session(tags=["rest"])
+@nox.session(tags=tags_of("slow_shell"))
 def slow_shell(session: nox.Session) -> None:
     """The bats files that are tagged as slow."""
     run_bats(session, slow=True)
 
 
-@nox.session(tags=["quick", "local"])
+@nox.session(tags=tags_of("lifecycle"))
 def lifecycle(session: nox.Session) -> None:
     """One real set from up to failover, restore and down."""
     run_pytest(session, "tests/suites/commands/test_lifecycle.py", "--provider=local", *BARE_PATH)
@@ -149,7 +150,7 @@ def drill(session: nox.Session, provider: str) -> None:
         run_command(session, "./inv", "drill", *session.posargs, *where)
 
 
-@nox.session(tags=["nightly"])
+@nox.session(tags=tags_of("soak"))
 def soak(session: nox.Session) -> None:
     """Search for lost writes with random steps on local nodes; `-- --seed 7 --minutes 30`."""
     if not session.posargs:
@@ -178,6 +179,18 @@ def speed(session: nox.Session) -> None:
 
 
 @nox.session
+def release_run(session: nox.Session) -> None:
+    """Run the scheduled sessions that have not passed yet; `-- --minutes 120`."""
+    run_command(session, PYTHON, "-m", "tests.runner.release", *session.posargs)
+
+
+@nox.session
+def durations(session: nox.Session) -> None:
+    """Write the durations that `./inv test` has measured into the table."""
+    session.run(PYTHON, "-m", "tests.runner.record")
+
+
+@nox.session
 def matrix(session: nox.Session) -> None:
     """Print the jobs of a workflow as JSON; `-- nightly`."""
     session.run(PYTHON, "-m", "tests.runner.workflows", *(session.posargs or ["checks"]))
@@ -197,7 +210,7 @@ def job(session: nox.Session) -> None:
         session.run("./inv", task, external=True)
     hide_debug_messages()
     measures_time = workflow != "checks"
-    select_tests_of([workflow])
+    select_tiers([workflow] if measures_time else [])
     try:
         build_images(runs)
         run_all(runs, parallel=1 if measures_time else PARALLEL_JOBS)

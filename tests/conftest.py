@@ -2,10 +2,12 @@
 
 import gc
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 
 import pytest
 
+from tests import tiers
+from tests.runner.sessions import PULL_REQUEST, RELEASE, SELECTED
 from tests.runner.workflows import slack
 from tests.skips import MARKERS, Skips
 
@@ -13,14 +15,14 @@ pytest.register_assert_rewrite("tests.suites.support")  # its assertions show th
 gc.set_threshold(50_000)  # with the default of 700, collections take a tenth of the time
 os.environ.pop("PYTHONUNBUFFERED", None)  # commands must buffer their output, as they do for users
 os.environ.pop("GITHUB_STEP_SUMMARY", None)  # the drills of tests would flood a job's summary
+os.environ.pop(SELECTED, None)  # it is not meant for a Nox that a test starts
 
 TIER_MARKERS = (
     "slow: a unit test that is too slow for the quick tier",
     "night: a test that is too long for a pull request, or that measures time; see --night",
     "week: a test that is too long to run every night; see --week",
+    "release: a test that only a release run needs; see --release",
 )
-RANKS = {"night": 1, "week": 2}
-"""The markers that postpone a test. Each has an option of the same name."""
 EXCEEDED = "over its limit"
 """A property of a test. It reaches the report also from a worker of pytest-xdist."""
 
@@ -29,9 +31,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     help_ = "also run long tests, and check limits on time; this needs an idle machine"
     parser.addoption("--night", action="store_true", help=help_)
     parser.addoption("--week", action="store_true", help="as --night, and the longest tests too")
+    parser.addoption("--release", action="store_true", help="as --week, with all earlier releases")
+    help_ = "with one of these three options: leave out the tests that an earlier tier has run"
+    parser.addoption("--no-repeats", action="store_true", help=help_)
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.option.week |= config.option.release
     config.option.night |= config.option.week
     for marker in (*TIER_MARKERS, *MARKERS):
         config.addinivalue_line("markers", marker)
@@ -40,12 +46,21 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the tests of later tiers. A suite that is marked as a whole needs no option."""
-    requested = _rank(name for name in RANKS if config.getoption(name))
-    modules = {item.getparent(pytest.Module) for item in items}
-    limit = max(requested, min(map(_rank_of, modules), default=0))
-    config.hook.pytest_deselected(items=[item for item in items if _rank_of(item) > limit])
-    items[:] = [item for item in items if _rank_of(item) <= limit]
+    """Deselect the tests of other tiers."""
+    wanted = _wanted_tiers(config, items)
+    others = [item for item in items if not wanted & tiers.tiers_of(item)]
+    config.hook.pytest_deselected(items=others)
+    items[:] = [item for item in items if wanted & tiers.tiers_of(item)]
+
+
+def _wanted_tiers(config: pytest.Config, items: list[pytest.Item]) -> set[str]:
+    """Return the tiers that the options select. A suite that is marked as a whole needs none."""
+    requested = [tier for tier, option in tiers.MARKERS.items() if config.getoption(option)]
+    if requested and config.getoption("--no-repeats"):
+        return {*requested} if RELEASE in requested else {requested[-1]}
+    modules = filter(None, {item.getparent(pytest.Module) for item in items})
+    first = min(map(tiers.first_tier, modules), key=tiers.ORDER.index, default=PULL_REQUEST)
+    return {*requested, *tiers.ORDER[: tiers.ORDER.index(first) + 1]}
 
 
 def pytest_collection_finish() -> None:
@@ -53,16 +68,14 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-def _rank(names: Iterable[str]) -> int:
-    return max((RANKS.get(name, 0) for name in names), default=0)
-
-
-def _rank_of(node: pytest.Item | pytest.Module | None) -> int:
-    return _rank(marker.name for marker in node.iter_markers()) if node else 0
+@pytest.fixture(scope="session")
+def is_night(pytestconfig: pytest.Config) -> bool:
+    """Return whether this is a scheduled run. Each test that asks also runs every night."""
+    return bool(pytestconfig.getoption("--night"))
 
 
 @pytest.fixture
-def time_limit(request: pytest.FixtureRequest) -> Callable[[float, float], None]:
+def time_limit(request: pytest.FixtureRequest, is_night: bool) -> Callable[[float, float], None]:
     """Return a check of a measured time, or a ratio of times, against its limit.
 
     Only `--night` fails the test, because other tests slow the machine down by day. On a shared
@@ -71,7 +84,7 @@ def time_limit(request: pytest.FixtureRequest) -> Callable[[float, float], None]
     """
 
     def check(measured: float, limit: float) -> None:
-        if request.config.getoption("--night"):
+        if is_night:
             assert measured <= limit * slack()
         if measured > limit:
             request.node.user_properties.append((EXCEEDED, f"{measured:.3g} > {limit:.3g}"))

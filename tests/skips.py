@@ -22,6 +22,7 @@ from pathlib import Path
 import pytest
 
 from tests.runner import sessions
+from tests.runner.summary import LACKING
 
 MARKERS = (
     "only_on(*providers, reason): skip the test on other providers",
@@ -92,6 +93,13 @@ NEEDS: dict[str, Callable[[], str | None]] = {
     "WordPress's plugin": cache(missing_wordpress_plugin),
 }
 """Functions that return why something is not available, None if it is."""
+FROM_REGISTRY = ("TYPO3", "WordPress's plugin")
+"""The needs that the machine of a pull request may lack even in CI."""
+
+
+def needs_machine(item: pytest.Item) -> bool:
+    """Return whether a test cannot run on local nodes."""
+    return any("local" not in marker.args for marker in item.iter_markers("only_on"))
 
 
 def wrong_provider(item: pytest.Item, provider: str | None) -> str | None:
@@ -156,16 +164,20 @@ class Skips:
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         for item in items:
-            if any("local" not in marker.args for marker in item.iter_markers("only_on")):
+            if needs_machine(item):
                 item.add_marker("machine")
             reason = wrong_provider(item, self.provider) or too_slow(item, self.provider)
-            if not (reason or (self.is_night and _is_ci())):
-                reason = unmet_need(item)
-            if not (reason or _is_ci()):
-                reason = missing_program(item)
+            if not reason and (reason := self._lack(item)):
+                item.user_properties.append((LACKING, reason))
             if reason:
                 item.user_properties.append(HAS_REASON)
                 item.add_marker(pytest.mark.skip(reason=reason))
+
+    def _lack(self, item: pytest.Item) -> str | None:
+        """Return what this machine lacks for a test, unless CI has to fail for that."""
+        if not _is_ci():
+            return unmet_need(item) or missing_program(item)
+        return None if self.is_night else unmet_need(item)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:

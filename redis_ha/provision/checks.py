@@ -103,7 +103,7 @@ def before_sentinel_restart(environment: Environment, node: str) -> None:
 def before_new_credentials(environment: Environment, log: Log) -> Environment:
     """Call `before_change` for a command that provisions all roles, but only for their logins.
 
-    It leaves edits of `[redis]` and `[sentinel]` pending, and lists the others and edited templates.
+    It leaves edits of `[redis]` and `[sentinel]` pending, and lists all others.
     """
     environment = pending_edits.left_pending(environment)
     run = ScriptRun(environment, plan.available_roles(environment), lambda _: None, log)

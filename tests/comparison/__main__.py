@@ -1,7 +1,6 @@
 """Run each fault on a set with guards and on one with Sentinel alone, and compare the results."""
 
 import argparse
-import os
 import signal
 import sys
 from collections import defaultdict, deque
@@ -39,7 +38,6 @@ def parse_options() -> argparse.Namespace:
     add("--rounds", type=int, help="the number of rounds of each row")
     add("--row", action="append", choices=[row.name for row in ROWS], help="run only these")
     add("--provider", choices=SETS, help="run only the rows of this provider")
-    parser.set_defaults(night="--night" in os.environ.get("PYTEST_ADDOPTS", ""))  # the workflow
     return parser.parse_args()
 
 

@@ -16,7 +16,16 @@ from filelock import FileLock
 from nox import _options
 
 from redis_ha.templates import PROJECT
-from tests.runner.sessions import NIGHTLY, WEEKLY, Run, Session, aliases, run_named, table
+from tests.runner.sessions import (
+    TIER_OPTIONS,
+    Run,
+    Session,
+    aliases,
+    run_named,
+    select_tiers,
+    selected_tiers,
+    table,
+)
 from tests.runner.summary import file_time_s, junit_stem, read_results
 
 PYTHON = sys.executable
@@ -25,12 +34,17 @@ LOCKED = ("--require-hashes", "--no-deps", "--no-compile")
 """Options of pip for a lock file. Python compiles the few modules that are used."""
 CLEANUP_S = 300
 """How long a command may remove its nodes after Ctrl-C. Nox would kill it after half a second."""
-TIER_OPTIONS = {NIGHTLY: "--night", WEEKLY: "--night --week"}
+TIER_TAGS = ("quick", "rest", *TIER_OPTIONS)
 
 
 def cases(name: str) -> list[nox.param]:
     """Return the parameters of a session, each tagged with its tiers."""
     return [nox.param(run.case, id=run.case, tags=run.tags) for run in table()[name].runs()]
+
+
+def tags_of(name: str) -> list[str]:
+    """Return the tags of a session without cases."""
+    return run_named(name).tags
 
 
 def require_programs(session: nox.Session) -> None:
@@ -48,10 +62,10 @@ def run_command(session: nox.Session, *command: str) -> None:
 
 def run_pytest(session: nox.Session, *args: str) -> None:
     """Run pytest with the arguments after `--`; skip the session if it skips every test."""
-    name, started_s = run_named(session.name).name, file_time_s()
-    report = REPORTS / f"{junit_stem(name)}.xml"
-    run_command(session, PYTHON, "-m", "pytest", *args, f"--junitxml={report}", *session.posargs)
-    if (results := read_results(REPORTS, name, started_s)).all_skipped:
+    run, started_s = run_named(session.name), file_time_s()
+    options = (*run.options(selected_tiers()), f"--junitxml={REPORTS / junit_stem(run.name)}.xml")
+    run_command(session, PYTHON, "-m", "pytest", *args, *options, *session.posargs)
+    if (results := read_results(REPORTS, run.name, started_s)).all_skipped:
         session.skip(f"no test can run here: {results.skipped[0].message}")
 
 
@@ -84,19 +98,14 @@ def run_bats(session: nox.Session, *, slow: bool) -> None:
         finished.result()
 
 
-def select_tests_of(tiers: Sequence[str]) -> None:
-    """Let every run of pytest include the tests that are marked for these tiers."""
-    if options := [TIER_OPTIONS[tier] for tier in tiers if tier in TIER_OPTIONS]:
-        others = os.environ.get("PYTEST_ADDOPTS", "")
-        os.environ["PYTEST_ADDOPTS"] = " ".join((others, *options))
-
-
 def register_table() -> None:
     """Add the sessions that have no function, and the former names of sessions."""
     options = _nox_options()
     if options.list_sessions and not (options.sessions or options.tags or options.keywords):
         return  # Nox cannot hide a session, and they would bury the main ones
-    select_tests_of([*(options.tags or ()), (options.keywords or "").strip()])
+    words = (*(options.tags or ()), (options.keywords or "").strip())
+    if tiers := [word for word in words if word in TIER_TAGS]:
+        select_tiers(tiers)
     for row in table().values():
         if row.about:
             _register(row, row.name, row.about)
@@ -147,7 +156,8 @@ def _start(session: nox.Session, run: Run) -> None:
 def _fill(template: str, run: Run) -> str:
     """Fill in the placeholders of a row."""
     day = datetime.now(UTC).toordinal()
-    return template.format(case=run.case, day=day, week=day // 7)
+    night = "--night" if TIER_OPTIONS.keys() & selected_tiers() else ""
+    return template.format(case=run.case, day=day, week=day // 7, night=night)
 
 
 def _environment_options(run: Run) -> list[str]:

@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 from collections import defaultdict
@@ -14,6 +15,7 @@ from itertools import chain, takewhile
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from threading import Event, Thread
+from typing import IO
 
 from redis_ha import inventory
 from redis_ha.cli.output import note
@@ -21,8 +23,9 @@ from redis_ha.errors import CheckFailed
 from redis_ha.report import REPORTS
 from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s
+from tests.runner import record
 from tests.runner.environments import INV, borrowed
-from tests.runner.sessions import SHARED_NODES, Run, run_named
+from tests.runner.sessions import SHARED_NODES, Run, selected_tiers
 from tests.runner.summary import Outcome, file_time_s, nox_line, read_results, summary_lines
 
 NOX = (sys.executable, "-m", "nox", "-f", str(PROJECT / "noxfile.py"))
@@ -59,7 +62,6 @@ def run_all(runs: Sequence[Run], parallel: int = PARALLEL_JOBS) -> None:
     runnable = [run for run in runs if run.name not in blockers]
     with_nodes = [run for run in runnable if run.session.has_nodes]
     without_nodes = [run.name for run in runnable if not run.session.has_nodes]
-    REPORTS.mkdir(exist_ok=True)
     (REPORTS / FAILURES).unlink(missing_ok=True)
     stopped = Event()
     queue = [Job(without_nodes), *jobs(with_nodes)]
@@ -82,11 +84,11 @@ def build_images(runs: Sequence[Run]) -> None:
     from redis_ha.providers.docker import DockerProvider
 
     on_docker = [run for run in runs if run.provider == "docker" and not run.session.variables]
-    for name in dict.fromkeys(map(_inventory, on_docker)):
+    for name in dict.fromkeys(map(inventory_of, on_docker)):
         DockerProvider(inventory.load(name)).ensure_images(note)
 
 
-def _inventory(run: Run) -> str:
+def inventory_of(run: Run) -> str:
     if run.session.shares:
         return SHARED_NODES[run.session.shares]
     name = run.session.inventory.format(case=run.case)
@@ -104,7 +106,7 @@ def _show_progress(stopped: Event) -> None:
 
 def _progress(title: str, log: Path) -> str:
     """Return the name of a session, with pytest's percentage or else the current program."""
-    name = title.removeprefix(".venv/bin/nox -s ").partition(" -- ")[0].strip("'")
+    name = title.rpartition("nox -s ")[2].partition(" -- ")[0].strip("'")
     with suppress(FileNotFoundError):  # it has just ended
         output = log.read_text(encoding="utf-8", errors="replace")
         if steps := STEP.findall(output):
@@ -130,7 +132,7 @@ def jobs(runs: Sequence[Run]) -> list[Job]:
             shared[run.provider, SHARED_NODES[run.session.shares]].append(run.name)
         else:
             single.append(run)
-    single.sort(key=lambda run: run.session.minutes, reverse=True)
+    single.sort(key=lambda run: run.minutes, reverse=True)
     return [
         *(Job(names, *nodes) for nodes, names in sorted(shared.items())),
         *(Job([run.name]) for run in single),
@@ -140,25 +142,27 @@ def jobs(runs: Sequence[Run]) -> list[Job]:
 def _run_job(job: Job, stopped: Event) -> list[Outcome]:
     with _nodes_up(job) as flags:
         names = takewhile(lambda _: not stopped.is_set(), job.sessions)
-        return [run_session(name, *flags) for name in names]
+        return [_recorded(run_session(name, *flags)) for name in names]
 
 
-def run_session(name: str, *flags: str) -> Outcome:
-    """Run a session with flags for pytest, and record its failures."""
-    note(f"{name} …")
-    started_s = file_time_s()
-    options = (*flags, *_tier_options(name))
-    status, output = call(*NOX, "-s", name, "--", *flags, title=nox_line(name, *options))
-    outcome = Outcome(name, status, output, read_results(REPORTS, name, started_s), options)
-    with (REPORTS / FAILURES).open("a", encoding="utf-8") as file:
-        file.write("".join(f"{line}\n" for line in outcome.failures()))
+def _recorded(outcome: Outcome) -> Outcome:
+    path = REPORTS / record.file_name(selected_tiers())
+    record.append(path, record.Entry.of(outcome, record.current_commit()))
     return outcome
 
 
-def _tier_options(name: str) -> list[str]:
-    """Return the options, such as `--night`, that a session's pytest gets from the environment."""
-    has_tests = any(file.exists() for file in run_named(name).files)
-    return shlex.split(os.environ.get("PYTEST_ADDOPTS", "")) if has_tests else []
+def run_session(name: str, *flags: str, stopped: Event | None = None) -> Outcome:
+    """Run a session with flags for pytest, and report its failures. See `call` for `stopped`."""
+    note(f"{name} …")
+    started_s, since_s = now_s(), file_time_s()
+    status, output = call(
+        *NOX, "-s", name, "--", *flags, title=nox_line(name, *flags), stopped=stopped
+    )
+    results = read_results(REPORTS, name, since_s)
+    outcome = Outcome(name, status, output, results, flags, now_s() - started_s)
+    with (REPORTS / FAILURES).open("a", encoding="utf-8") as file:
+        file.write("".join(f"{line}\n" for line in outcome.failures()))
+    return outcome
 
 
 @contextmanager
@@ -175,20 +179,34 @@ def _nodes_up(job: Job) -> Iterator[tuple[str, ...]]:
         yield flags
 
 
-def call(*command: str, title: str) -> tuple[int, str]:
+def call(*command: str, title: str, stopped: Event | None = None) -> tuple[int, str]:
     """Run a command beside others, and print its output as one block; return its status and output.
 
     Until then the output is in `reports/running` below the title, and stays there after a kill.
+
+    Args:
+        stopped: interrupts the command when it is set. Ctrl-C then reaches it only in that way.
     """
     folder = REPORTS / "running"
     folder.mkdir(parents=True, exist_ok=True)
     with NamedTemporaryFile("a+", errors="replace", dir=folder, suffix=".log") as log:
         print(title, file=log, flush=True)
         _running[Path(log.name)] = title
-        status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        status = _call_until(command, log, stopped)
         del _running[Path(log.name)]
         log.seek(0)
         log.readline()
         sys.stdout.write(output := log.read())
     sys.stdout.flush()
     return status, output
+
+
+def _call_until(command: Sequence[str], log: IO[str], stopped: Event | None) -> int:
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=bool(stopped)
+    ) as process:
+        while stopped and process.poll() is None:
+            if stopped.wait(0.2):
+                os.killpg(process.pid, signal.SIGINT)  # to all its processes, as a terminal does
+                break
+        return process.wait()

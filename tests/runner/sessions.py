@@ -1,6 +1,6 @@
 """The table of Nox sessions in `tests/sessions.toml`, and the programs that each of them needs."""
 
-import re
+import os
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,12 +12,19 @@ from redis_ha import tool
 from redis_ha.errors import ProviderError
 from redis_ha.templates import PROJECT
 
-TIERS = QUICK, PULL_REQUEST, NIGHTLY, WEEKLY = ("quick", "pull_request", "nightly", "weekly")
+TABLE, COLLECTED = PROJECT / "tests/sessions.toml", PROJECT / "tests/tiers.txt"
+QUICK, PULL_REQUEST = "quick", "pull_request"
+NIGHTLY, WEEKLY, RELEASE = "nightly", "weekly", "release"
+TIERS = (QUICK, PULL_REQUEST, NIGHTLY, WEEKLY, RELEASE)
+TIER_OPTIONS = {NIGHTLY: "--night", WEEKLY: "--week", RELEASE: "--release"}
+"""The scheduled tiers, each with the option of pytest that adds its tests."""
+SELECTED = "TEST_TIERS"
+"""The variable with the tiers for which sessions run. It also reaches a Nox that another starts."""
+ON_MACHINE, TIMED = "machine:", "timed"
+"""Words in `COLLECTED`: a prefix for tests that local nodes cannot run, and one for time limits."""
 PROVIDERS = ("local", "docker", "vagrant")
 SHARED_NODES = {"with-web": "default", "without-web": "tests/suites/inventories/without-web.toml"}
 """The inventories of nodes that several suites can share."""
-MARKERS = {NIGHTLY: "mark.night", WEEKLY: "mark.week"}
-MODULE_MARKERS = re.compile(r"^pytestmark = .*(?:\n[ \]].*)*", re.MULTILINE)
 
 
 @cache
@@ -35,18 +42,21 @@ class Session:
         subject: the job of GitHub Actions that runs it.
         about: its description in `nox --list`. Without one, `noxfile.py` defines the session.
         cases: its variants, as in `failover(docker)`. Most are providers: the first one runs in
-            the tiers of the tests, and the others run weekly.
+            the tiers of the tests. The others repeat it, so the week runs only their tests that
+            need a machine.
         unscheduled: cases that run only by name, because they are not known to pass.
         tiers: only where markers cannot decide: for the quick tier, for a program other than
             pytest, and for a session that repeats a suite with other options.
+        whole: the schedule leaves out none of its tests as a repeat, on any provider.
+        changes_servers: false if a release run need not repeat all of it on other providers.
         commands: what it runs; by default pytest with the suite of its name. `{case}` is the case,
-            `{suite}` the suite of that name; `{day}` and `{week}` are counters.
+            `{suite}` the suite of that name; `{day}` and `{week}` are counters, and `{night}` is
+            `--night` in a scheduled run.
         provider: the provider of its nodes, unless the case names it.
         inventory: the name of its inventory in `tests/suites/inventories`; by default `default`.
         variables: more environment variables.
         shares: a key of `SHARED_NODES`, if it can use the nodes of other sessions.
         needs, needs_locally: names in `.ci/packages`; the second only for local nodes.
-        minutes: its duration in a pull request, if it is long. Long sessions start first.
         has_nodes: false if it can run while other sessions wait for their nodes.
     """
 
@@ -56,6 +66,8 @@ class Session:
     cases: Sequence[str] = ()
     unscheduled: Sequence[str] = ()
     tiers: Sequence[str] = ()
+    whole: bool = False
+    changes_servers: bool = True
     commands: Sequence[str] = ()
     provider: str = ""
     inventory: str = ""
@@ -63,7 +75,6 @@ class Session:
     shares: str = ""
     needs: Sequence[str] = ()
     needs_locally: Sequence[str] = ()
-    minutes: int = 0
     has_nodes: bool = True
 
     def runs(self) -> list["Run"]:
@@ -110,14 +121,61 @@ class Run:
         paths = [PROJECT / word for word in words if word.startswith("tests/")]
         return [file for path in paths for file in [*path.rglob("test_*.py")] or [path]]
 
+    @property
+    def is_repeat(self) -> bool:
+        """Return whether it repeats the tests of the first case on another provider."""
+        return self.case in PROVIDERS and self.case not in self.session.cases[:1]
+
+    @cached_property
+    def collected(self) -> set[str]:
+        """Return the words that `COLLECTED` has for its files."""
+        return {word for file in self.files for word in _collected().get(file, [PULL_REQUEST])}
+
     @cached_property
     def tiers(self) -> Sequence[str]:
-        """Return the tiers in which it runs."""
+        """Return the tiers in which it runs. A release run has all scheduled sessions."""
         if self.case in self.session.unscheduled:
-            return ()
-        if self.case in PROVIDERS and self.case != self.session.cases[0]:
-            return (WEEKLY,)
-        return self.session.tiers or marked_tiers(self.files)
+            return []
+        tiers = self._tiers_of_repeat() if self.is_repeat else self._tiers_of_tests()
+        if tiers & {NIGHTLY, WEEKLY}:
+            tiers.add(RELEASE)
+        return [tier for tier in TIERS if tier in tiers]
+
+    def _tiers_of_tests(self) -> set[str]:
+        if self.session.tiers:
+            return {*self.session.tiers}
+        if self.provider == "local":
+            return self.collected & {*TIERS}
+        return {word.removeprefix(ON_MACHINE) for word in self.collected} & {*TIERS}
+
+    def _tiers_of_repeat(self) -> set[str]:
+        if self.session.whole or any(word.startswith(ON_MACHINE) for word in self.collected):
+            return {WEEKLY}
+        return {RELEASE} if self.session.changes_servers else set()
+
+    def options(self, tiers: Sequence[str]) -> list[str]:
+        """Return the options of pytest that select its tests for these tiers."""
+        scheduled = [tier for tier in TIER_OPTIONS if tier in tiers]
+        if not scheduled:
+            return []
+        option = TIER_OPTIONS[scheduled[-1]]
+        if self.session.whole or len(tiers) > 1:
+            return [option]
+        if not self.is_repeat:
+            return [option, "--no-repeats"]
+        is_whole = RELEASE in tiers and self.session.changes_servers
+        return [option] if is_whole else [option, "-m", "machine"]
+
+    @property
+    def needs_idle_machine(self) -> bool:
+        """Return whether it measures time, or chooses its own nodes and so may use any."""
+        has_tests = any(file.exists() for file in self.files)
+        return TIMED in self.collected or not (has_tests and self.provider)
+
+    @property
+    def minutes(self) -> float:
+        """Return its measured duration in a pull request; 0 if it is unknown."""
+        return float(_document()["minutes"].get(self.name, 0))
 
     @property
     def tags(self) -> list[str]:
@@ -131,24 +189,25 @@ class Run:
         return (find and find()) or next(missing(self.needs), None)
 
 
-def marked_tiers(files: Sequence[Path]) -> list[str]:
-    """Return the tiers that have tests in these files.
+def select_tiers(tiers: Sequence[str]) -> None:
+    """Let the sessions of this process and of its children run for these tiers."""
+    os.environ[SELECTED] = ",".join(tiers)
 
-    This reads their text, because the jobs are listed before pytest is installed.
-    """
-    tiers = set()
-    for file in files:
-        text = file.read_text(encoding="utf-8")
-        of_module = "".join(MODULE_MARKERS.findall(text))
-        tiers |= {tier for tier, marker in MARKERS.items() if marker in text}
-        if not any(marker in of_module for marker in MARKERS.values()):
-            tiers.add(PULL_REQUEST)
-    return [tier for tier in TIERS if tier in tiers]
+
+def selected_tiers() -> list[str]:
+    return [tier for tier in os.environ.get(SELECTED, "").split(",") if tier]
+
+
+@cache
+def _collected() -> dict[Path, list[str]]:
+    lines = COLLECTED.read_text(encoding="utf-8").splitlines()
+    rows = (line.split() for line in lines if not line.startswith("#"))
+    return {PROJECT / path: words for path, *words in rows}
 
 
 @cache
 def _document() -> dict[str, Any]:
-    return tomllib.loads((PROJECT / "tests/sessions.toml").read_text(encoding="utf-8"))
+    return tomllib.loads(TABLE.read_text(encoding="utf-8"))
 
 
 @cache
@@ -157,7 +216,7 @@ def table() -> dict[str, Session]:
     return {
         name: Session(name, subject, **row)
         for subject, rows in _document().items()
-        if subject != "aliases"
+        if subject not in ("aliases", "minutes")
         for name, row in rows.items()
     }
 

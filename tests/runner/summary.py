@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import signal
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,6 +11,13 @@ from pathlib import Path
 from textwrap import shorten
 from xml.etree import ElementTree
 
+from tests.runner.sessions import SELECTED, selected_tiers
+
+PASSED, FAILED, STOPPED, INCOMPLETE = "passed", "failed", "stopped", "incomplete"
+INTERRUPTED = (128 + signal.SIGINT, -signal.SIGINT)
+"""The exit statuses of Nox after Ctrl-C, and while it is still starting."""
+LACKING = "left out for lack of"
+"""A property of a skipped test that would run on a better equipped machine."""
 CAUSES = (
     r"^E +(\w+Error: .+)",  # pytest cannot import a conftest.py
     r"nox > Command (.+ failed with exit code -?\d+)",
@@ -37,11 +45,16 @@ class Case:
 
 @dataclass
 class Results:
-    """The tests of one session."""
+    """The tests of one session.
+
+    Args:
+        lacking: what this machine lacks for some of the skipped tests.
+    """
 
     passed: int = 0
     failed: list[Case] = field(default_factory=list)
     skipped: list[Case] = field(default_factory=list)
+    lacking: set[str] = field(default_factory=set)
 
     @property
     def all_skipped(self) -> bool:
@@ -55,6 +68,8 @@ class Results:
             self.failed.append(Case(name, _message(errors[0])))
         elif (skip := case.find("skipped")) is not None:
             self.skipped.append(Case(name, _message(skip)))
+            if case.find(f".//property[@name='{LACKING}']") is not None:
+                self.lacking.add(_message(skip))
         else:
             self.passed += 1
 
@@ -72,11 +87,25 @@ class Outcome:
     output: str = ""
     tests: Results = field(default_factory=Results)
     options: Sequence[str] = ()
+    seconds: float = 0
 
     @classmethod
     def skipped(cls, session: str, reason: str) -> "Outcome":
         """Return the outcome of a session that cannot run here."""
         return cls(session, tests=Results(skipped=[Case(session, reason)]))
+
+    def result(self) -> tuple[str, str]:
+        """Return its result, and the reason unless it has passed."""
+        if failed := self.tests.failed:
+            others = f" (and {len(failed) - 1} more)" if failed[1:] else ""
+            return FAILED, f"{failed[0].name}: {_short(failed[0].message)}{others}"
+        if self.status in INTERRUPTED:
+            return STOPPED, ""
+        if self.status:
+            return FAILED, _short(self._cause())
+        if self.tests.lacking or self.tests.all_skipped:
+            return INCOMPLETE, _short(min(self.tests.lacking, default="all its tests were skipped"))
+        return PASSED, ""
 
     def failures(self) -> Iterator[str]:
         """Yield a line for each failed test, or else for the session if it has failed."""
@@ -94,7 +123,8 @@ class Outcome:
 
 def nox_line(session: str, *options: str) -> str:
     """Return the command that runs a session, as one types it in the checkout."""
-    return shlex.join((".venv/bin/nox", "-s", session, *(("--", *options) if options else ())))
+    line = shlex.join((".venv/bin/nox", "-s", session, *(("--", *options) if options else ())))
+    return f"{SELECTED}={','.join(tiers)} {line}" if (tiers := selected_tiers()) else line
 
 
 def summary_lines(outcomes: Sequence[Outcome]) -> Iterator[str]:

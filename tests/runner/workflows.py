@@ -10,24 +10,17 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 
-from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Run, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, WEEKLY, Run, runs_of
 
-WORKFLOWS = ("checks", "nightly", "weekly")
+WORKFLOWS = ("checks", NIGHTLY, WEEKLY)
 SHARED_RUNNER_SLACK = 5
 
 
 def jobs(workflow: str) -> dict[str, list[Run]]:
-    """Return the runs of each job of a workflow: `checks`, `nightly` or `weekly`.
-
-    The week also repeats the sessions that only a pull request has, because only `--night`
-    enforces their time limits.
-    """
+    """Return the runs of each job of a workflow: `checks`, `nightly` or `weekly`."""
     if workflow == "checks":
         return _grouped(runs_of(QUICK, PULL_REQUEST), lambda run: run.session.subject)
-    if workflow == NIGHTLY:
-        return _grouped(runs_of(NIGHTLY), _scheduled_job)
-    runs = (run for run in runs_of(*TIERS) if WEEKLY in run.tiers or NIGHTLY not in run.tiers)
-    return _grouped(runs, _scheduled_job)
+    return _grouped(runs_of(workflow), _scheduled_job)
 
 
 def _scheduled_job(run: Run) -> str:

@@ -6,6 +6,7 @@ from unittest.mock import patch
 import pytest
 
 from tests import skips
+from tests.runner.summary import read_results
 
 pytest_plugins = ["pytester"]
 
@@ -164,3 +165,9 @@ def test_an_undeclared_program_is_hidden(pytester: pytest.Pytester) -> None:
     result = run(pytester, SSH, "-p", "tests.bare_path")
     result.assert_outcomes(passed=1, failed=1)
     result.stdout.fnmatch_lines(["FAILED *::test_undeclared*"])
+
+
+def test_report_tells_a_lack_from_another_provider(pytester: pytest.Pytester) -> None:
+    run(pytester, TESTS, "--junitxml=junit-it.xml")
+    results = read_results(pytester.path, "it", 0)
+    assert (len(results.skipped), results.lacking) == (2, {"this machine has no printer"})

@@ -137,9 +137,8 @@ def live_through(day: Day, disturb: Disturbance) -> Outcome:
     ],
 )
 def test_clients_notice_no_more_than_with_a_single_redis(
-    day: Day, name: str, rounds: int, request: pytest.FixtureRequest
+    day: Day, name: str, rounds: int, is_night: bool, request: pytest.FixtureRequest
 ) -> None:
-    is_night = request.config.getoption("--night")
     outcomes = [live_through(day, DISTURBANCES[name]) for _ in range(rounds if is_night else 1)]
     label = f"{name}{', with TLS' if day.nodes.environment.tls.is_used else ''}"
     request.config.stash.setdefault(SUMMARY, []).extend(f"{label}: {one}" for one in outcomes)

@@ -67,9 +67,9 @@ pytestmark = [pytest.mark.timeout(4 * 3600), pytest.mark.needs("a root process")
 class Results:
     """Collects outcomes for the summary, and judges them."""
 
-    def __init__(self, request: pytest.FixtureRequest) -> None:
+    def __init__(self, request: pytest.FixtureRequest, *, is_night: bool) -> None:
         self._summary = request.config.stash.setdefault(SUMMARY, [])
-        self._name, self._is_night = request.node.name, request.config.getoption("--night")
+        self._name, self._is_night = request.node.name, is_night
         self._outcomes: list[tuple[str, Outcome]] = []
 
     def add(self, label: str, outcome: Outcome) -> None:
@@ -95,8 +95,8 @@ class Results:
 
 
 @pytest.fixture
-def results(request: pytest.FixtureRequest) -> Results:
-    return Results(request)
+def results(request: pytest.FixtureRequest, is_night: bool) -> Results:
+    return Results(request, is_night=is_night)
 
 
 @pytest.fixture(scope="class")

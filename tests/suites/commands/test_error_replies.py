@@ -58,17 +58,17 @@ CASES = {
     "max clients": Case(server_errors.too_many_clients, "refuses new connections"),
 }
 
-TLS = {
-    "TLS replica": Case(server_errors.require_tls, "uses TLS; this environment does not", "replica")
-}
-"""Only on machines: local servers do not support TLS."""
+TLS = pytest.param(
+    Case(server_errors.require_tls, "uses TLS; this environment does not", "replica"),
+    id="TLS replica",
+    marks=pytest.mark.only_on("docker", "vagrant", reason="local servers do not support TLS"),
+)
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "case" in metafunc.fixturenames:
-        is_local = metafunc.config.getoption("--provider") == "local"
-        cases = CASES if is_local else {**CASES, **TLS}
-        metafunc.parametrize("case", cases.values(), ids=cases)
+        cases = [pytest.param(case, id=name) for name, case in CASES.items()]
+        metafunc.parametrize("case", [*cases, TLS])
 
 
 def status(environment: Environment, _: Path) -> None:

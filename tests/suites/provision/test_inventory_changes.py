@@ -114,10 +114,10 @@ def nodes(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Nodes]:
 
 
 def test_inventory_changes_keep_all_keys_or_are_refused(
-    nodes: Nodes, rounds: int, seed: int, request: pytest.FixtureRequest
+    nodes: Nodes, rounds: int, seed: int, is_night: bool
 ) -> None:
     chance = Random(seed)
-    for number in range(rounds if request.config.getoption("--night") else min(rounds, BY_DAY)):
+    for number in range(rounds if is_night else min(rounds, BY_DAY)):
         nodes.write(f"key:{number}", chance.randrange(nodes.topology.redis.databases))
         new = nodes.topology
         while new == nodes.topology:

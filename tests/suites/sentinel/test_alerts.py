@@ -93,12 +93,11 @@ def serving(inv, *words):
 
 
 @pytest.fixture(scope="module")
-def watched(request, tmp_path_factory):
+def watched(is_night, tmp_path_factory):
     folder, server = tmp_path_factory.mktemp("monitoring"), SERVERS[0]
     server.provide()  # the bundled one has no TLS
     inv = Inv(INVENTORY, variables=server.variables)
     rules = Path(succeeded(run("monitor.rules", "--to", str(folder))).out.splitlines()[0])
-    is_night = request.config.getoption("--night")
     for slow, quick in () if is_night else AT_ONCE.items():
         assert slow in rules.read_text()
         rules.write_text(rules.read_text().replace(slow, quick))

@@ -13,7 +13,7 @@ from invoke.exceptions import Exit
 from redis_ha.cli import host
 from redis_ha.providers import docker_engine
 from redis_ha.providers.docker_engine import Engine
-from tests.runner import run, sessions
+from tests.runner import record, run, sessions
 from tests.runner.sessions import PULL_REQUEST, QUICK, Run, Session
 from tests.runner.summary import Outcome, nox_line
 
@@ -26,7 +26,7 @@ ROWS = {
     | {"cases": ["local"], "shares": "without-web", "needs_locally": ["redis-benchmark"]},
     "sentinel": LATER | {"cases": ["local", "docker"], "shares": "without-web"},
     "faults": LATER | {"cases": ["docker"], "shares": "with-web"},
-    "tls": LATER | {"cases": ["docker"], "minutes": 5},
+    "tls": LATER | {"cases": ["docker"]},
 }
 TABLE = {name: Session(name, "", "", **row) for name, row in ROWS.items()}
 NAMES = {
@@ -103,7 +103,18 @@ def test_sessions_of_a_provider_share_its_nodes(calls):
         assert [call for call in calls if call in group] == group
 
 
-def test_long_sessions_start_before_short_ones():
+def test_each_session_is_recorded_with_its_commit_and_result(calls, failing, tmp_path):
+    failing.add("lint")
+    with pytest.raises(Exit):
+        host.test(Context())
+    entries = record.read(tmp_path / record.file_name())
+    results = {name: (entry.result, entry.commit) for name, (entry,) in entries.items()}
+    commit = record.current_commit()
+    assert results == {"lint": ("failed", commit), "shell": ("passed", commit)}
+
+
+def test_long_sessions_start_before_short_ones(monkeypatch):
+    monkeypatch.setattr(sessions, "_document", lambda: {"minutes": {"tls(docker)": 5, "lint": 1}})
     runs = [*TABLE["lint"].runs(), *TABLE["tls"].runs()]
     assert [job.sessions for job in run.jobs(runs)] == [["tls(docker)"], ["lint"]]
 
@@ -183,13 +194,12 @@ def test_the_output_of_a_running_command_is_among_the_reports(tmp_path, monkeypa
     assert run.call("sh", "-c", script, title="") == (0, "so far\n")
 
 
-@pytest.mark.parametrize(("name", "options"), [("undo", " -- --night"), ("simulation", "")])
-def test_a_failure_is_recorded_with_the_options_of_its_tier(name, options, tmp_path, monkeypatch):
+def test_a_failure_is_reported_with_its_tier(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "REPORTS", tmp_path)
     monkeypatch.setattr(run, "NOX", ("false",))
-    monkeypatch.setenv("PYTEST_ADDOPTS", " --night")
-    run.run_session(name)
-    expected = f"{name}: exit status 1; repeat with: .venv/bin/nox -s {name}{options}\n"
+    monkeypatch.setenv(sessions.SELECTED, "nightly")
+    run.run_session("undo")
+    expected = "undo: exit status 1; repeat with: TEST_TIERS=nightly .venv/bin/nox -s undo\n"
     assert (tmp_path / run.FAILURES).read_text() == expected
 
 

@@ -15,7 +15,18 @@ from redis_ha.inventory.networks import Docker
 from redis_ha.templates import PROJECT
 from tests.runner import nox_sessions, sessions
 from tests.runner.run import NOX
-from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, TIERS, WEEKLY, Session, runs_of
+from tests.runner.sessions import (
+    NIGHTLY,
+    PULL_REQUEST,
+    QUICK,
+    RELEASE,
+    TIERS,
+    WEEKLY,
+    Run,
+    Session,
+    run_named,
+    runs_of,
+)
 
 INTERRUPTED = """
 import os, signal, time
@@ -70,10 +81,13 @@ def test_a_tier_or_a_former_name_selects_the_marked_tests(args, option, tmp_path
 @pytest.mark.parametrize(
     ("line", "options"),
     [
-        ("-tnightly", ["--night"]),
+        ("-tnightly", ["--night", "--no-repeats"]),
         ("-xt quick nightly", ["--night"]),
-        ("-k nightly", ["--night"]),
-        ("--keywords=weekly", ["--night", "--week"]),
+        ("-k nightly", ["--night", "--no-repeats"]),
+        ("--keywords=weekly", ["--week", "--no-repeats"]),
+        ("-t nightly weekly", ["--week"]),
+        ("-t release", ["--release", "--no-repeats"]),
+        ("-t rest", []),
         ("-k 'not nightly'", []),
         ("-s unit -- -t nightly", []),
     ],
@@ -81,9 +95,9 @@ def test_a_tier_or_a_former_name_selects_the_marked_tests(args, option, tmp_path
 def test_every_spelling_of_a_tier_selects_its_tests(line, options, monkeypatch) -> None:
     monkeypatch.setattr("sys.argv", ["nox", *shlex.split(line)])
     monkeypatch.setattr("nox.registry._REGISTRY", {})
-    monkeypatch.setenv("PYTEST_ADDOPTS", "")
+    monkeypatch.setenv(sessions.SELECTED, "")
     nox_sessions.register_table()
-    assert os.environ["PYTEST_ADDOPTS"].split() == options
+    assert run_named("undo").options(sessions.selected_tiers()) == options
 
 
 @pytest.mark.slow
@@ -130,24 +144,83 @@ def test_each_test_file_has_a_scheduled_session() -> None:
     assert files - of_functions - {file for run in runs_of(*TIERS) for file in run.files} == set()
 
 
+def case_with(words: str, case: str, **keys) -> Run:
+    """Return a case of a session whose tests have these words in tests/tiers.txt."""
+    row = Session("it", "", "", cases=["local", "docker"], unscheduled=["vagrant"], **keys)
+    run = Run(row, case)
+    vars(run)["collected"] = {*words.split()}
+    return run
+
+
 @pytest.mark.parametrize(
-    ("text", "tiers"),
+    ("words", "case", "tiers"),
     [
-        ("def test(): ...", [PULL_REQUEST]),
-        ("@pytest.mark.night\ndef test(): ...", [PULL_REQUEST, NIGHTLY]),
-        ("pytestmark = slow\n\n@pytest.mark.week\ndef test(): ...", [PULL_REQUEST, WEEKLY]),
-        ("pytestmark = pytest.mark.night\n@pytest.mark.week\ndef test(): ...", [NIGHTLY, WEEKLY]),
-        ("pytestmark = [\n    slow,\n    pytest.mark.week,\n]\n", [WEEKLY]),
+        ("pull_request", "local", [PULL_REQUEST]),
+        ("pull_request nightly timed", "local", [PULL_REQUEST, NIGHTLY, RELEASE]),
+        ("pull_request machine:nightly", "local", [PULL_REQUEST]),
+        ("weekly", "local", [WEEKLY, RELEASE]),
+        ("nightly", "vagrant", []),
     ],
 )
-def test_markers_decide_the_tiers_of_a_file(text, tiers, tmp_path) -> None:
-    (tmp_path / "test_it.py").write_text(text)
-    assert sessions.marked_tiers([tmp_path / "test_it.py"]) == tiers
+def test_collected_tests_decide_the_tiers_of_a_session(words, case, tiers) -> None:
+    assert case_with(words, case).tiers == tiers
 
 
-def test_further_providers_run_weekly_and_unscheduled_ones_never() -> None:
-    row = Session("sentinel", "", "", cases=["local", "docker"], unscheduled=["vagrant"])
-    assert [[*run.tiers] for run in row.runs()] == [[PULL_REQUEST], [WEEKLY], []]
+MACHINE = "pull_request machine:pull_request"
+
+
+@pytest.mark.parametrize(
+    ("words", "keys", "schedule"),
+    [
+        ("pull_request", {}, {RELEASE: "--release"}),
+        ("pull_request", {"changes_servers": False}, {}),
+        ("pull_request", {"whole": True}, {WEEKLY: "--week", RELEASE: "--release"}),
+        (MACHINE, {}, {WEEKLY: "--week -m machine", RELEASE: "--release"}),
+        (
+            MACHINE,
+            {"changes_servers": False},
+            {WEEKLY: "--week -m machine", RELEASE: "--release -m machine"},
+        ),
+    ],
+)
+def test_a_repeat_on_docker_runs_only_what_it_adds(words, keys, schedule) -> None:
+    run = case_with(words, "docker", **keys)
+    assert {tier: " ".join(run.options([tier])) for tier in run.tiers} == schedule
+
+
+@pytest.mark.parametrize("name", ["failover", "switchover", "provision"])
+def test_main_suites_stay_whole_on_docker(name) -> None:
+    run = run_named(f"{name}(docker)")
+    assert (WEEKLY in run.tiers, run.options([WEEKLY])) == (True, ["--week"])
+
+
+def test_no_tier_takes_a_part_of_tests_that_build_on_each_other() -> None:
+    def builds_up(run: Run) -> bool:
+        texts = (" ".join(file.read_text().split()) for file in run.files if file.exists())
+        return run.provider != "" and any("build on each other" in text for text in texts)
+
+    ordered = [run for run in runs_of(RELEASE) if builds_up(run)]
+    divided = [run for run in ordered if len({*run.tiers} - {RELEASE}) > 1]
+    assert ordered
+    assert [run.name for run in divided if not run.session.whole] == []
+
+
+def test_each_collected_tier_of_a_file_has_a_session() -> None:
+    """A test that needs a machine may also wait for the week's repeat on Docker."""
+    missing = []
+    for file, words in sessions._collected().items():
+        runs = [run for run in runs_of(*TIERS) if file in run.files]
+        for word in {*words} - {sessions.TIMED}:
+            tier = word.removeprefix(sessions.ON_MACHINE)
+            able = runs if word == tier else [run for run in runs if run.provider != "local"]
+            if not any(tier in run.tiers or (word != tier and WEEKLY in run.tiers) for run in able):
+                missing.append((file.name, word))
+    assert missing == []
+
+
+def test_measured_durations_belong_to_sessions_of_a_pull_request() -> None:
+    names = {run.name for run in runs_of(QUICK, PULL_REQUEST)}
+    assert sessions._document()["minutes"].keys() - names == set()
 
 
 def test_one_name_of_a_program_is_enough(monkeypatch: pytest.MonkeyPatch) -> None:

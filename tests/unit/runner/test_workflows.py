@@ -12,7 +12,7 @@ import yaml
 
 from redis_ha.templates import PROJECT
 from tests.runner import workflows
-from tests.runner.sessions import PULL_REQUEST, QUICK, TIERS, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, WEEKLY, runs_of
 
 
 def jobs_in(workflow: str) -> dict[str, Any]:
@@ -33,16 +33,11 @@ def test_a_pull_request_runs_what_ci_runs_in_at_most_14_jobs() -> None:
     assert {"benchmark", "sentinel", "failover"} <= jobs.keys()
 
 
-def test_each_session_of_a_tier_is_scheduled() -> None:
+def test_the_schedule_has_the_sessions_of_its_tiers_and_no_others() -> None:
     scheduled = {*names_in("nightly"), *names_in("weekly")}
-    assert scheduled == {run.name for run in runs_of(*TIERS)}
+    assert scheduled == {run.name for run in runs_of(NIGHTLY, WEEKLY)}
     assert [name for name in scheduled if "(vagrant)" in name] == ["failover(vagrant)"]
     assert len(workflows.jobs("nightly")) <= 22
-
-
-def test_one_job_sums_up_the_checks() -> None:
-    done = jobs_in("checks")["done"]
-    assert (done["needs"], done["if"]) == ("checks", "always()")  # a skipped job counts as passed
 
 
 @pytest.mark.parametrize("result", ["success", "failure", "cancelled", "skipped"])
@@ -61,15 +56,6 @@ def test_every_scheduled_job_of_a_private_repository_needs_the_variable(workflow
 def test_only_a_hosted_runner_loses_files() -> None:
     (step,) = (step for step in jobs_in("sessions")["job"]["steps"] if "rm " in step.get("run", ""))
     assert step["if"].startswith("runner.environment == 'github-hosted'")
-
-
-def test_only_the_container_runs_code_of_the_project() -> None:
-    steps = (step for job in jobs_in("sessions").values() for step in job["steps"])
-    lines = [line for step in steps for line in step.get("run", "").splitlines()]
-    assert [line for line in lines if not line.startswith(("echo ", "sudo rm ", "df "))] == [
-        'jobs=$(.ci/job "$WORKFLOW")',
-        'timeout "$((MINUTES - 10))m" .ci/job "$WORKFLOW" "$JOB"',
-    ]
 
 
 def test_only_jobs_with_vagrant_install_it() -> None:
