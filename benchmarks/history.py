@@ -20,13 +20,13 @@ from tempfile import TemporaryDirectory
 from rich.console import Console
 from rich.table import Table
 
-from redis_ha import proc
 from redis_ha.backup.merge.protocol import Command, encode
 from redis_ha.guard.mark import Mark
 from redis_ha.templates import PROJECT
 from redis_ha.wait import poll
+from tests.earlier_releases import check_out
 
-RELEASE, COMMIT = "0.5.0", "15990acd8154ff9450a7a7d58b92844265c097c8"
+RELEASE = "0.5.0"
 PROGRAM = (
     "import json, sys; sys.path.insert(0, sys.argv[1]); "
     "from redis_ha.backup.history_files import main; "
@@ -74,9 +74,7 @@ def write_files(folder: Path, count: int, others: Callable[[int], list[Command]]
 
 def extract(folder: Path) -> Path:
     """Return a folder with the code that the earlier release runs on nodes."""
-    archive, packages = str(folder / "release.tar"), ("redis_ha/backup", "redis_ha/guard")
-    proc.run("git", "-C", str(PROJECT), "archive", "--output", archive, COMMIT, *packages)
-    proc.run("tar", "-xf", archive, "-C", str(folder))
+    check_out(RELEASE, folder, "redis_ha/backup", "redis_ha/guard")
     (folder / "redis_ha/__init__.py").touch()
     return folder
 

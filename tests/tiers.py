@@ -13,6 +13,7 @@ from collections.abc import Iterable
 import pytest
 
 from redis_ha.templates import PROJECT
+from tests import earlier_releases
 from tests.runner.sessions import (
     COLLECTED,
     NIGHTLY,
@@ -99,6 +100,7 @@ def main() -> int:
     # pytest takes options only from the conftest.py of a folder that its command line names.
     folders = [str(folder) for folder in (PROJECT / "tests").glob("[!_]*/") if folder.is_dir()]
     options = ("--collect-only", "-qqq", "--release", "--provider=docker")
+    earlier_releases.DAY = 0  # the listing must be the same on every day
     collector = Collector()
     return pytest.main([*options, *folders], plugins=[collector]) or compare(collector.text)
 

@@ -5,7 +5,6 @@ import select
 import socket
 import socketserver
 import ssl
-import subprocess
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -21,8 +20,8 @@ from cryptography.x509.oid import NameOID
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from redis_ha.providers import local
 from redis_ha.wait import wait_until
+from tests import bare_server
 
 NETWORK = "127.0.84"
 PORT = 10_000 + 2 * (os.getpid() % 10_000)
@@ -153,20 +152,8 @@ def _start(stack: ExitStack, folder: Path, servers: Set, number: int, role: str)
         address = f"{NETWORK}.{servers.first + number + BEHIND}"
         stack.enter_context(tls_port(announced, port, address, servers.tls))
     text = servers.redis_text(number) if role == "redis" else servers.sentinel_text(number)
-    start_server(stack, folder / f"{announced}-{role}", address, port, text, role=role)
-
-
-def start_server(
-    stack: ExitStack, folder: Path, address: str, port: int, text: str, *, role: str = "redis"
-) -> None:
-    """Run a server until the end of the stack."""
-    folder.mkdir()
-    file = folder / f"{role}.conf"
-    file.write_text(f"bind {address}\nport {port}\ndir {folder}\nlogfile log\n{text}\n")
-    command = [str(local.locate_server()), str(file)]
-    process = subprocess.Popen([*command, "--sentinel"] if role == "sentinel" else command)
-    stack.callback(process.wait)
-    stack.callback(process.kill)
+    own_folder = folder / f"{announced}-{role}"
+    stack.enter_context(bare_server.running(own_folder, address, port, text, role=role))
 
 
 def _is_ready(servers: Set, number: int) -> bool:

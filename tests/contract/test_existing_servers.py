@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import redis
 
+from tests import bare_server
 from tests.contract import existing_servers
 from tests.contract.existing_servers import (
     AUTH_PASS,
@@ -103,7 +104,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
 
     with ExitStack() as stack:
         stack.enter_context(resp.served(answer, GONE, PORT))
-        existing_servers.start_server(stack, folder / "other", OTHER, PORT, "")
+        stack.enter_context(bare_server.running(folder / "other", OTHER, PORT))
         stack.enter_context(running(folder, plain, users, faulty))
         yield Servers(plain, users, faulty, certificates, received)
 

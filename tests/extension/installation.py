@@ -16,7 +16,8 @@ from pathlib import Path
 from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.wait import wait_until
-from tests.php.servers import ADDRESS, free_port
+from tests.bare_server import free_port
+from tests.php.servers import ADDRESS
 from tests.suites.support.typo3_user import ACTION, FORM, Typo3User
 
 HERE = Path(__file__).parent

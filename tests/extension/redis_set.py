@@ -1,6 +1,5 @@
 """A master with two replicas and three Sentinels, with the times that redis-ha sets by default."""
 
-import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -8,9 +7,10 @@ from typing import Any
 
 import redis
 
-from redis_ha.providers import local
 from redis_ha.wait import wait_until
-from tests.php.servers import ADDRESS, Server, free_port
+from tests import bare_server
+from tests.bare_server import free_port
+from tests.php.servers import ADDRESS, Server
 
 MASTER = "main"
 FLAGS = (
@@ -18,9 +18,6 @@ FLAGS = (
     *("--repl-ping-replica-period", "1", "--maxmemory-policy", "volatile-ttl"),
 )
 SENTINEL = """
-port {port}
-bind {address}
-logfile log
 sentinel monitor main {address} {master.port} 2
 sentinel auth-pass main {master.password}
 sentinel down-after-milliseconds main 2000
@@ -36,7 +33,7 @@ class RedisSet:
         self.replicas = [Server(folder / f"redis-{n}", "a-password", flags) for n in (2, 3)]
         self.servers = [self.first, *self.replicas]
         self.ports = [free_port() for _ in range(3)]
-        self.sentinels: list[subprocess.Popen[bytes]] = []
+        self.sentinels: list[bare_server.Process] = []
 
     @property
     def settings(self) -> dict[str, Any]:
@@ -51,17 +48,13 @@ class RedisSet:
             wait_until(lambda: client.wait(2, 100) == 2, what="two replicas", timeout_s=60)
         for port in self.ports:
             folder = self.folder / f"sentinel-{port}"
-            folder.mkdir()
-            text = SENTINEL.format(port=port, address=ADDRESS, master=self.first)
-            (folder / "sentinel.conf").write_text(text)
-            command = (str(local.locate_server()), "sentinel.conf", "--sentinel")
-            self.sentinels.append(subprocess.Popen(command, cwd=folder))
+            text = SENTINEL.format(address=ADDRESS, master=self.first)
+            self.sentinels.append(bare_server.start(folder, ADDRESS, port, text, role="sentinel"))
         wait_until(self._is_known, what="the Sentinels know the set", timeout_s=60)
 
     def stop(self) -> None:
         for sentinel in self.sentinels:
-            sentinel.kill()
-            sentinel.wait()
+            bare_server.stop(sentinel)
         for server in self.servers:
             server.stop()
 

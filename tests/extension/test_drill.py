@@ -235,7 +235,7 @@ def releases(site: Path, redis_set: RedisSet, tmp_path: Path) -> Iterator[list[P
     """Serve the site with the extension of 0.6.0, and with the present one."""
     settings = {"servers": redis_set.settings}
     with (
-        pool(earlier_release(site, tmp_path, "f478fc61"), settings) as old,
+        pool(earlier_release(site, tmp_path, "0.6.0"), settings) as old,
         pool(site, settings) as new,
     ):
         for web in (old, new):

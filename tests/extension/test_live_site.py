@@ -106,7 +106,7 @@ def test_a_staging_copy_is_reported_until_it_has_its_own_prefix(live: Site, tmp_
     assert "another site" not in findings(live) | findings(staging)
 
 
-@pytest.mark.parametrize(("release", "is_read"), [("15990acd", False), ("f478fc61", True)])
+@pytest.mark.parametrize(("release", "is_read"), [("0.5.0", False), ("0.6.0", True)])
 def test_a_local_file_takes_effect_or_is_an_error(
     live: Site, server: Server, tmp_path: Path, release: str, is_read: bool
 ) -> None:

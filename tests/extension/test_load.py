@@ -17,10 +17,11 @@ import redis
 
 from redis_ha.cluster.judging import memory
 from redis_ha.providers import local
-from redis_ha.wait import wait_until
+from tests import bare_server
+from tests.bare_server import free_port
 from tests.extension.releases import earlier_release, printed_by
-from tests.extension.web_site import WEB, Pool, made, pool, running
-from tests.php.servers import ADDRESS, Server, free_port
+from tests.extension.web_site import WEB, Pool, made, pool
+from tests.php.servers import ADDRESS, Server
 from tests.suites.support.typo3_user import Typo3User
 
 pytestmark = [
@@ -64,15 +65,14 @@ def master(tmp_path: Path) -> Iterator[Master]:
         )
         server.flags, sentinel.flags = (*flags, str(port)), (*flags, str(sentinel_port))
         settings += f", 'tls' => ['cafile' => '{certificate}']"
-    (tmp_path / "sentinel.conf").write_text(
-        f"bind {ADDRESS}\nport {sentinel.port}\nlogfile log\nrequirepass {password}\n"
-        f"sentinel monitor mymaster {ADDRESS} {port} 1\nsentinel auth-pass mymaster {password}\n"
+    config = (
+        f"requirepass {password}\nsentinel monitor mymaster {ADDRESS} {port} 1\n"
+        f"sentinel auth-pass mymaster {password}"
     )
     server.start()
-    with running(program, "sentinel.conf", *sentinel.flags, "--sentinel", cwd=tmp_path):
-        log = tmp_path / "log"
-        log.touch()
-        wait_until(lambda: "+monitor" in log.read_text(), what="Sentinel runs", timeout_s=60)
+    with bare_server.running(
+        tmp_path, ADDRESS, sentinel.port, config, flags=sentinel.flags, role="sentinel"
+    ):
         yield Master(server, f"{settings}, 'sentinels' => '{ADDRESS}:{sentinel_port}'")
     server.stop()
 
@@ -130,11 +130,11 @@ class Meter:
 def test_a_page_costs_less_than_with_typo3s_backend(
     site: Path, master: Master, tmp_path: Path, capsys: pytest.CaptureFixture[str], time_limit
 ) -> None:
-    server, released = master.server, earlier_release(site, tmp_path, "d2b8be6b")
+    server, released = master.server, earlier_release(site, tmp_path, "0.8.0")
     candidates = {
         "TYPO3": (site, {"variables": core_backends(server, is_persistent=False)}),
         "TYPO3, persistent": (site, {"variables": core_backends(server, is_persistent=True)}),
-        "0.8.0": (released, {"printed": master.printed("d2b8be6b")}),
+        "0.8.0": (released, {"printed": master.printed("0.8.0")}),
         "extension": (site, {"printed": master.printed("HEAD")}),
     }
     meters = {}

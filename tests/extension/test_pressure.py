@@ -5,7 +5,6 @@
 
 import itertools
 import os
-import subprocess
 import sys
 import time
 from collections import Counter
@@ -21,7 +20,7 @@ import pytest
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.operations.connect import application_access
-from redis_ha.templates import PROJECT
+from tests.earlier_releases import check_out
 from tests.php import fastcgi
 from tests.php.fastcgi import Response
 from tests.php.servers import ADDRESS, PHP, Server, Site, redis_pair, running_fpm
@@ -42,9 +41,7 @@ def serve(request: pytest.FixtureRequest, tmp_path: Path) -> Serve:
     """Return a function that runs php-fpm for some servers, with a number of workers."""
     php = PHP
     if commit := request.config.getoption("--extension", ""):
-        archive = subprocess.check_output(("git", "-C", PROJECT, "archive", commit, "php"))
-        subprocess.run(("tar", "-x", "-C", tmp_path), input=archive, check=True)
-        php = tmp_path / "php"
+        php = check_out(commit, tmp_path, "php") / "php"
     return lambda servers, workers: running_fpm(
         *(tmp_path, {"php": str(php), "servers": servers}, f"pm.max_children = {workers}"),
         php=php,

@@ -18,9 +18,10 @@ import redis
 from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3.composer import run_composer
 from redis_ha.wait import DAY_S, wait_until
+from tests.earlier_releases import in_turn
 from tests.extension.installation import Administrator, log_in
 from tests.extension.redis_set import RedisSet
-from tests.extension.releases import RELEASES, build_release, earlier_release, printed_by
+from tests.extension.releases import build_release, earlier_release, printed_by
 from tests.extension.web_site import Pool, made, pool
 from tests.manual.reader import blocks
 from tests.php.servers import ADDRESS, Server
@@ -31,7 +32,8 @@ pytestmark = [pytest.mark.night, pytest.mark.needs("TYPO3"), pytest.mark.needs("
 PATIENT = {"connectTimeoutS": 10.0, "readTimeoutS": 10.0}
 DATABASES = {"sessions": 2, "locks": 3, "hash": 4, "pages": 5, "rootline": 6}
 SESSIONS = "*typo3_ses_*"
-FIRST_RELEASE, SECOND_RELEASE, *LATER_RELEASES = RELEASES
+FIRST_RELEASE, SECOND_RELEASE = "0.2", "0.3"
+"""The first two that have the extension."""
 FIRST_RIGHTS = "~* +@read +@write +@connection +eval +info +time +config|get"
 """The ACL rules in the manual of the first release."""
 Start = Callable[[], Server]
@@ -379,7 +381,7 @@ def test_an_update_from_the_first_release_logs_no_user_out(
 
 
 @pytest.mark.parametrize("is_printed_anew", [False, True], ids=["its settings", "new settings"])
-@pytest.mark.parametrize("release", LATER_RELEASES)
+@pytest.mark.parametrize("release", in_turn("0.5.0"))
 def test_an_update_keeps_sessions_and_with_its_settings_pages(
     site: Path, start: Start, tmp_path: Path, release: str, is_printed_anew: bool
 ) -> None:
@@ -412,7 +414,7 @@ def test_an_update_reaches_a_running_php_fpm(
     copy = shutil.copytree(site, tmp_path / "site", symlinks=True, ignore=ignored)
     project = copy / "composer.json"
     project.write_text(project.read_text().replace(str(site / "packages"), str(packages)))
-    build_release("d2b8be6b", tmp_path, packages)
+    build_release("0.8.0", tmp_path, packages)
     settings = printed_by("HEAD", server, tmp_path)
     with pool(copy, printed=settings, php=("-dopcache.revalidate_freq=0",), children=1) as web:
         monkeypatch.setenv("POOL", web.folder.name)  # Composer starts TYPO3 14
@@ -497,7 +499,7 @@ def test_a_long_outage_stalls_a_quiet_site_once(
     time_limit(second_s, 2.0)
 
 
-@pytest.mark.parametrize("release", LATER_RELEASES[LATER_RELEASES.index("d2b8be6b") :])
+@pytest.mark.parametrize("release", in_turn("0.8.0"))
 def test_new_settings_work_with_the_previous_extension(
     site: Path, start: Start, tmp_path: Path, release: str
 ) -> None:

@@ -12,10 +12,11 @@ from pathlib import Path
 import pytest
 
 from redis_ha.templates import PROJECT
+from tests.bare_server import free_port
 from tests.extension.redis_set import MASTER, RedisSet, running_set
 from tests.extension.web_site import running, wait_for_fpm
 from tests.php import fastcgi
-from tests.php.servers import ADDRESS, PAGES, PATIENT, PHP, TIMEOUT_S, fpm, free_port
+from tests.php.servers import ADDRESS, PAGES, PATIENT, PHP, TIMEOUT_S, fpm
 
 HERE = Path(__file__).parent
 PRINTED = PROJECT / "tests/golden/typo3/13.4-sentinel.php"

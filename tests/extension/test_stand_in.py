@@ -18,9 +18,10 @@ import redis
 from redis_ha.nodes.pages import responds
 from redis_ha.optional.typo3 import extension
 from redis_ha.wait import wait_until
+from tests.bare_server import free_port
 from tests.extension.web_site import running, wait_for_fpm
 from tests.php import fastcgi
-from tests.php.servers import ADDRESS, TIMEOUT_S, Server, free_port, running_fpm
+from tests.php.servers import ADDRESS, TIMEOUT_S, Server, running_fpm
 from tests.php.typo3 import printed_settings
 
 BEGIN = f"require '{Path(__file__).with_name('stand_in.php')}'; require 'redis.php';"

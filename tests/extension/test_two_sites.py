@@ -54,7 +54,7 @@ def assert_caches_apart(one: Pool, other: Pool) -> None:
 def test_the_settings_of_0_7_show_a_protected_page(
     site: Path, second_site: Path, redis_set: RedisSet, tmp_path: Path
 ) -> None:
-    printed = printed_for_set("f7bfd72a", redis_set, tmp_path)
+    printed = printed_for_set("0.7.0", redis_set, tmp_path)
     with pool(site, printed=printed) as first, pool(second_site, printed=printed) as second:
         for web in (first, second):
             web.act("forgetGenerations")

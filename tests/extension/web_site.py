@@ -21,7 +21,8 @@ from redis_ha.optional.typo3 import extension
 from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
-from tests.php.servers import ADDRESS, fpm, free_port
+from tests.bare_server import free_port
+from tests.php.servers import ADDRESS, fpm
 from tests.suites.support.typo3_user import Typo3User
 
 WEB = Path(__file__).with_name("web")

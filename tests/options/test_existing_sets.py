@@ -7,6 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from redis_ha import proc
+from tests import bare_server
 from tests.contract import existing_servers as existing
 from tests.contract.existing_servers import NETWORK, OPERATOR, PORT, SENTINEL_PORT
 from tests.options.checklist import covers
@@ -43,7 +44,7 @@ def login(tmp_path_factory):
     (passwords := folder / "passwords").touch(0o600)
     passwords.write_text(f"{OPERATOR[1]}\n" * 2)
     with ExitStack() as stack:
-        existing.start_server(stack, folder / "other", OTHER_MASTER, PORT, "")
+        stack.enter_context(bare_server.running(folder / "other", OTHER_MASTER, PORT))
         stack.enter_context(existing.running(folder, servers))
         with servers.redis_client(0) as master:
             master.config_set("min-replicas-to-write", 0)

@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -15,13 +14,13 @@ from typing import Any
 import redis
 
 from redis_ha import tool
-from redis_ha.providers import local
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
+from tests import bare_server
 from tests.php import fastcgi
 from tests.php.fastcgi import Response
 
-ADDRESS = "127.0.0.1"
+ADDRESS = bare_server.LOOPBACK
 PHP = PROJECT / "php"
 PAGES = Path(__file__).with_name("site")
 FPM = ("php-fpm", "php-fpm8.4", "php-fpm8.3", "php-fpm8.2", "php-fpm8.1")
@@ -36,6 +35,15 @@ PATIENT = {
     "lock_lifetime_s": 10 * TIMEOUT_S,
 }
 """Session settings with which no limit on time ends a request. A lock that stays gives a 503."""
+SETTINGS = """\
+appendonly yes
+repl-diskless-sync-delay 0
+# A slow fsync would keep the last writes in memory.
+appendfsync no
+# A ping is a write.
+repl-ping-replica-period 3600
+repl-timeout 7200
+"""
 POOL = """
 [global]
 error_log = {folder}/php.log
@@ -61,20 +69,6 @@ php_value[session.gc_maxlifetime] = 600
 """
 
 
-_assigned_ports: set[int] = set()
-
-
-def free_port() -> int:
-    """Return a new port each time. The kernel can offer one again until a server listens on it."""
-    while True:
-        with socket.socket() as listener:
-            listener.bind((ADDRESS, 0))
-            port = int(listener.getsockname()[1])
-        if port not in _assigned_ports:
-            _assigned_ports.add(port)
-            return port
-
-
 @dataclass
 class Server:
     """A Redis that can be stopped and started again without losing data."""
@@ -82,27 +76,17 @@ class Server:
     folder: Path
     password: str
     flags: tuple[str, ...] = ()
-    port: int = field(default_factory=free_port)
+    port: int = field(default_factory=bare_server.free_port)
     process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        self.folder.mkdir(exist_ok=True)
-        settings = f"requirepass {self.password}\nmasterauth {self.password}\n"
-        (self.folder / "redis.conf").write_text(settings)
-        command = (
-            *(str(local.locate_server()), "redis.conf", "--bind", ADDRESS),
-            *("--port", str(self.port), "--appendonly", "yes", "--repl-diskless-sync-delay", "0"),
-            *("--appendfsync", "no"),  # a slow fsync would keep the last writes in memory
-            *("--repl-ping-replica-period", "3600", "--repl-timeout", "7200"),  # a ping is a write
-            *("--logfile", "redis.log", *self.flags),
-        )
-        self.process = subprocess.Popen(command, cwd=self.folder)
+        config = f"{SETTINGS}requirepass {self.password}\nmasterauth {self.password}"
+        self.process = bare_server.start(self.folder, ADDRESS, self.port, config, flags=self.flags)
         wait_until(self.is_ready, what="Redis answers", timeout_s=TIMEOUT_S, interval_s=0.05)
 
     def stop(self) -> None:
         if self.process:
-            self.process.kill()
-            self.process.wait()
+            bare_server.stop(self.process)
 
     def is_ready(self) -> bool:
         try:

@@ -1,13 +1,13 @@
 """Requests to the pages in `site/`, and the failures of Redis that they meet."""
 
 import json
-import signal
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from secrets import token_hex
 
 from redis_ha.wait import wait_until
+from tests import bare_server
 from tests.php.fastcgi import Response
 from tests.php.servers import TIMEOUT_S, Server, Site
 
@@ -68,14 +68,9 @@ def stopped(server: Server) -> Iterator[None]:
         server.start()
 
 
-@contextmanager
-def frozen(server: Server) -> Iterator[None]:
+def frozen(server: Server) -> AbstractContextManager[None]:
     assert server.process
-    server.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        server.process.send_signal(signal.SIGCONT)
+    return bare_server.frozen(server.process)
 
 
 @contextmanager

@@ -14,8 +14,8 @@ from redis_ha.nodes.pages import responds
 from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
+from tests.bare_server import free_port
 from tests.manual.reader import INV, Reader, Step, blocks, steps
-from tests.php.servers import free_port
 from tests.suites.support import images
 from tests.suites.support.machines import NAME, Machines, machines, project
 from tests.suites.support.typo3_user import Typo3User

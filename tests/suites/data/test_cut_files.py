@@ -15,7 +15,7 @@ from redis_ha import proc
 from redis_ha.backup.merge.protocol import encode
 from redis_ha.guard.mark import Mark
 from redis_ha.wait import wait_until
-from tests.php.servers import free_port
+from tests.bare_server import free_port
 from tests.servers import SERVERS, Server
 from tests.soak.disk import Disk
 from tests.soak.nodes import MACHINE, Setup, started

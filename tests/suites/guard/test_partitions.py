@@ -18,10 +18,11 @@ from redis_ha.wait import now_s, pause_until, wait_until
 from tests.comparison import sets
 from tests.comparison.links import FIVE_NODES, LowQuorum
 from tests.comparison.sets import SHIPPED, RunningSet
+from tests.earlier_releases import in_turn
 from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, REDIS_PORT, SENTINEL, Nodes
 from tests.suites.support import lost_machine, partitions
 from tests.suites.support.disturbances import ALLOW_DEBUG
-from tests.suites.support.former_guards import RELEASES, former_guards
+from tests.suites.support.former_guards import former_guards
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
@@ -289,7 +290,7 @@ def test_lost_machine_costs_little_more_than_down_after(bench, rounds, show, tim
 
 @on_sets("three", "2s", "quick")
 @pytest.mark.parametrize("where", ["master", "replicas"])
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", in_turn("0.6.0"))
 def test_guards_of_a_former_release_work_beside_new_ones(bench, release, where, rounds, judge):
     results = []
     for _ in range(rounds):

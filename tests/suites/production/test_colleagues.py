@@ -5,7 +5,6 @@ records of each release.
 """
 
 import shutil
-import subprocess
 from dataclasses import replace
 
 import pytest
@@ -13,16 +12,15 @@ import pytest
 from redis_ha.guard.history import FOLDER
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.provision.records import ACCESS_FILE
-from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests.contract import places
+from tests.earlier_releases import check_out
 from tests.suites.support.machines import machines
 from tests.suites.support.team import Inventory, Team, succeeded
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
-RELEASES = {"0.4.0": "07adac83", "0.5.0": "15990acd"}
 CODE = ("redis_ha", "files", "provision")
 PLAIN = Inventory()
 HISTORY = Inventory(more="[backup]\nhistory_hours = 24")
@@ -38,9 +36,7 @@ def use_release(operator, release=None):
     if release is None:
         places.copy_checkout(root)
         return
-    command = ("git", "-C", PROJECT, "archive", RELEASES[release], *CODE, "inv", "tasks.py")
-    archive = subprocess.check_output(command)
-    subprocess.run(("tar", "-xC", root), input=archive, check=True)
+    check_out(release, root, *CODE, "inv", "tasks.py")
     places.make_venv(root)
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha.nodes.environment import opened
+from tests import earlier_releases
 from tests.suites.support.local_set import succeeded
 from tests.suites.support.machines import JUMP, install_release, machines, wait_for_status
 from tests.suites.support.neighbours import SharedSet
@@ -11,7 +12,6 @@ from tests.suites.support.undo import run_ids
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
-RELEASE = "53981d38"
 TABLES = """
 [access]
 tls = true
@@ -26,7 +26,7 @@ roles = ["proxy"]
 def test_upgrade_loses_no_write_and_restarts_no_redis(machines, tmp_path):
     machines.accept_host_keys()
     inv = machines.inventory(TABLES.format(address=machines.addresses[JUMP]))
-    install_release(inv, tmp_path, RELEASE)
+    install_release(inv, tmp_path, earlier_releases.LAST)
     with opened(str(inv.inventory), inv.provider) as environment:
         before = run_ids(environment)
         SharedSet(machines, inv).upgrade()

@@ -161,7 +161,7 @@ def test_list_has_each_changing_task():
 
 
 def test_set_of_0_7_0_gets_no_neighbour_before_its_upgrade(sessions, cache, tmp_path):
-    install_release(sessions.inv, tmp_path)
+    install_release(sessions.inv, tmp_path, "0.7.0")
     before = cache.footprint()
     assert "0.8.0" in refusal(cache, "up")
     assert cache.footprint() == before

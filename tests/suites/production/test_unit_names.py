@@ -65,7 +65,7 @@ def test_upgrade_moves_the_drop_in_without_a_restart(
         show = "systemctl show --property=MainPID --value redis-sentinel"
         return [shell(machines, number, f"{show} {unit}") for number, unit in REAL_NAMES.items()]
 
-    install_release(inv, tmp_path)
+    install_release(inv, tmp_path, "0.7.0")
     shell(machines, 2, "systemctl disable redis-server; systemctl restart redis-server")
     assert unit_findings(inv) == {("redis2", "redis-server.service"), ("redis3", HANDWRITTEN)}
     before = pids()

@@ -24,28 +24,16 @@ from redis_ha.providers import Restarts
 from redis_ha.provision import apply, plan, records, rollout
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.guard import OLD_NOTE
-from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.contract import inv, places
 from tests.contract.places import Checkout
+from tests.earlier_releases import check_out, in_turn
 from tests.suites.support import undo
 from tests.suites.support.output import print_round
 from tests.suites.support.writes_under_load import FULL_LOAD, LIGHT_LOAD, under_load
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3000)]
 
-RELEASES = (
-    "b455d34a6106d288a28c8dfa9a09f70109435f62",
-    "558b76efaccde0407f10118a68cacd7dd48554ee",
-    "98fba64d77f1fa2a52f95d57a325de53500e6b25",
-    "07adac83dc35677bea621be77a232dfe5e86efcc",
-    "15990acd8154ff9450a7a7d58b92844265c097c8",
-    "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
-    "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
-    "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
-    "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
-    "53981d3879b55f8d93fb5a188e5ab8ddb65f3950",
-)
 OLD_FILES = (
     OLD_NOTE,
     *(
@@ -75,16 +63,12 @@ def options(request: pytest.FixtureRequest) -> tuple[str, ...]:
     return ("--inventory", "release", "--provider", request.config.getoption("--provider"))
 
 
-@pytest.fixture(params=RELEASES, ids=lambda commit: commit[:7])
+@pytest.fixture(params=in_turn())
 def checkout(
     request: pytest.FixtureRequest, tmp_path: Path, options: tuple[str, ...]
 ) -> Iterator[Checkout]:
     """Return a checkout of a release with a running environment."""
-    root = tmp_path / "checkout"
-    command = ("git", "-C", str(PROJECT), "archive", request.param)
-    archive = subprocess.run(command, check=True, capture_output=True).stdout
-    root.mkdir()
-    subprocess.run(("tar", "-x", "-C", str(root)), input=archive, check=True)
+    root = check_out(request.param, tmp_path / "checkout")
     (root / "inventories" / "release.toml").write_text(INVENTORY)
     places.make_venv(root)
     checkout = Checkout(root, timeout_s=TIMEOUT_S)
@@ -162,7 +146,7 @@ def keep_history(environment: Environment, checkout: Checkout, options: tuple[st
     undo.wait_for_history(environment)
 
 
-@pytest.mark.parametrize("checkout", RELEASES[3:], ids=lambda commit: commit[:7], indirect=True)
+@pytest.mark.parametrize("checkout", in_turn("0.4.0"), indirect=True)
 def test_backup_and_history_of_a_release_bring_keys_back_after_the_upgrade(
     environment: Environment, checkout: Checkout, options: tuple[str, ...]
 ) -> None:
@@ -205,7 +189,7 @@ def interrupt(checkout: Checkout, words: Sequence[str], has_begun: Callable[[], 
     assert process.returncode == 2
 
 
-@pytest.mark.parametrize("checkout", RELEASES[4:], ids=lambda commit: commit[:7], indirect=True)
+@pytest.mark.parametrize("checkout", in_turn("0.5.0"), indirect=True)
 def test_unfinished_undo_of_a_release_is_finished_after_the_upgrade(
     environment: Environment, checkout: Checkout, options: tuple[str, ...]
 ) -> None:
@@ -257,15 +241,14 @@ def upgrade_only(environment: Environment, names: frozenset[str]) -> None:
 
 
 ON_MACHINES = pytest.mark.only_on("docker", reason="local nodes get their first guards all at once")
+WITH_GUARDS = [
+    pytest.param(*case.values, marks=[*case.marks, ON_MACHINES]) if "0.2" in case.values else case
+    for case in in_turn("0.2")
+]
 
 
 @pytest.mark.parametrize("upgraded", ["masters", "replicas"])
-@pytest.mark.parametrize(
-    "checkout",
-    [pytest.param(RELEASES[1], marks=ON_MACHINES), *RELEASES[2:]],
-    ids=lambda commit: commit[:7],
-    indirect=True,
-)
+@pytest.mark.parametrize("checkout", WITH_GUARDS, indirect=True)
 def test_old_and_new_guards_work_together(
     environment: Environment, checkout: Checkout, options: tuple[str, ...], upgraded: str
 ) -> None:

@@ -15,7 +15,8 @@ from redis_ha.cluster.state import RedisState
 from redis_ha.errors import Diagnosis
 from redis_ha.version import Version
 from redis_ha.wait import wait_until
-from tests.contract.existing_servers import ONE_PASSWORD, PORT, start_server
+from tests import bare_server
+from tests.contract.existing_servers import ONE_PASSWORD, PORT
 from tests.servers import SERVERS, WITH_CONDA, Server, from_conda_forge
 from tests.suites.support.bare_sets import (
     ALL,
@@ -87,7 +88,7 @@ def test_replica_of_a_replica(servers: BareSet, tmp_path: Path) -> None:
     address, above = f"{NETWORK}.204", servers.addresses[FOLLOWER]
     text = f"{ONE_PASSWORD}replicaof {above} {PORT}\nreplica-announce-ip {address}"
     with ExitStack() as stack:
-        start_server(stack, tmp_path / "chained", address, PORT, text)
+        stack.enter_context(bare_server.running(tmp_path / "chained", address, PORT, text))
         wait_for_problem(servers, f"replica {address}:{PORT} replicates from the replica {above}")
         assert servers.verdict().is_ready
 

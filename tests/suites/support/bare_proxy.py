@@ -5,10 +5,8 @@ each server replies, however busy the machine is.
 """
 
 import os
-import signal
 import subprocess
-from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,11 +16,11 @@ from redis_ha.nodes import Node
 from redis_ha.optional.proxy import service
 from redis_ha.optional.proxy.role import CONFIG, Proxy
 from redis_ha.optional.proxy.service import ProxyStatus
-from redis_ha.providers import local
 from redis_ha.provision import files
 from redis_ha.secrets import Secrets
 from redis_ha.tool import locate
 from redis_ha.wait import wait_until
+from tests import bare_server
 from tests.suites.support.proxy_writers import Connection
 from tests.unit import builders
 
@@ -80,19 +78,13 @@ class BareProxy(ExitStack):
             _write(self.node, file.path, file.text)
         command = (*launcher, str(locate("haproxy")), "-f", self.node.path(CONFIG))
         with self.log.open("w") as log:
-            self._run("proxy", self.node, *command, stderr=log)
+            self._keep("proxy", subprocess.Popen(command, cwd=self.node.path(""), stderr=log))
 
     def kill(self, name: str) -> None:
-        self.processes[name].kill()
-        self.processes[name].wait()
+        bare_server.stop(self.processes[name])
 
-    @contextmanager
-    def frozen(self, *names: str) -> Iterator[None]:
-        with ExitStack() as stack:
-            for name in names:
-                self.processes[name].send_signal(signal.SIGSTOP)
-                stack.callback(self.processes[name].send_signal, signal.SIGCONT)
-            yield
+    def frozen(self, *names: str) -> AbstractContextManager[None]:
+        return bare_server.frozen(*(self.processes[name] for name in names))
 
     def name_master(self, master: str, *sentinels: str) -> None:
         """Let the Sentinels of these nodes name a master."""
@@ -148,18 +140,17 @@ class BareProxy(ExitStack):
     def _start_server(self, process: str, name: str, port: int, password: str, rest: str) -> None:
         node = self.environment.node(name)
         quoted = password.replace("\\", r"\\").replace('"', r"\"")
-        text = f'bind {node.address}\nport {port}\nrequirepass "{quoted}"\n{rest}'
-        mode = ("--sentinel",) if port == SENTINEL_PORT else ()
-        self._run(process, node, str(local.locate_server()), _write(node, f"/{port}", text), *mode)
+        text = f'requirepass "{quoted}"\n{rest}'
+        role = "sentinel" if port == SENTINEL_PORT else "redis"
+        folder = Path(node.path(""))
+        self._keep(process, bare_server.start(folder, node.address, port, text, role=role))
 
-    def _run(self, name: str, node: Node, *command: str, **options) -> None:
-        process = self.enter_context(subprocess.Popen(command, cwd=node.path(""), **options))
-        self.callback(process.kill)
+    def _keep(self, name: str, process: bare_server.Process) -> None:
+        self.callback(bare_server.stop, process)
         self.processes[name] = process
 
 
-def _write(node: Node, path: str, text: str) -> str:
+def _write(node: Node, path: str, text: str) -> None:
     target = Path(node.path(path))
     target.parent.mkdir(parents=True, exist_ok=True)
     target.write_text(text)
-    return str(target)

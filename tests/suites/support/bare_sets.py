@@ -15,8 +15,8 @@ from redis_ha.secrets import Secrets
 from redis_ha.verdict.model import Verdict
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import wait_until
-from tests import servers
-from tests.contract.existing_servers import PORT, SENTINEL_PORT, Set, start_server
+from tests import bare_server, servers
+from tests.contract.existing_servers import PORT, SENTINEL_PORT, Set
 from tests.contract.inv import Result, run
 
 NETWORK = "127.0.203"
@@ -129,22 +129,23 @@ def provided(server: servers.Server) -> dict[str, str]:
 def running(folder: Path, *sets: BareSet, server: servers.Server | None = None) -> Iterator[None]:
     """Run sets until their replicas are in sync, and their Sentinels know that."""
     with ExitStack() as stack:
-        with pytest.MonkeyPatch.context() as patch:
-            for name, value in (provided(server) if server else {}).items():
-                patch.setenv(name, value)
-            _start(stack, folder, sets, "redis")
-            _wait(sets, lambda one, number: one.info(number).get("master_link_status") != "down")
-            _start(stack, folder, sets, "sentinel")
+        variables = provided(server) if server else {}
+        _start(stack, folder, sets, "redis", variables)
+        _wait(sets, lambda one, number: one.info(number).get("master_link_status") != "down")
+        _start(stack, folder, sets, "sentinel", variables)
         _wait(sets, _knows_all)
         yield
 
 
-def _start(stack: ExitStack, folder: Path, sets: tuple[BareSet, ...], role: str) -> None:
+def _start(
+    stack: ExitStack, folder: Path, sets: tuple[BareSet, ...], role: str, variables: dict[str, str]
+) -> None:
     for one in sets:
         for number, address in enumerate(one.addresses):
             text = one.redis_text(number) if role == "redis" else one.sentinel_text(number)
             port = PORT if role == "redis" else SENTINEL_PORT
-            start_server(stack, folder / f"{address}-{role}", address, port, text, role=role)
+            place = (folder / f"{address}-{role}", address, port)
+            stack.enter_context(bare_server.running(*place, text, role=role, variables=variables))
 
 
 def _wait(sets: tuple[BareSet, ...], is_ready) -> None:

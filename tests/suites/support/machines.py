@@ -25,6 +25,7 @@ from redis_ha.templates import PROJECT
 from redis_ha.wait import poll, wait_until
 from tests.contract import places
 from tests.contract.inv import Inv, Result
+from tests.earlier_releases import check_out
 from tests.manual.reader import Reader
 from tests.suites.support import FILES
 
@@ -200,10 +201,9 @@ def enter_servers(reader: Reader, machines: Machines, tables: str = "") -> None:
     shutil.copy(state.folder(NAME, "hosts") / "known_hosts", folder)
 
 
-def install_release(inv: Inv, root: Path, commit: str = "f7bfd72a") -> None:
-    """Run `up` of a release, by default 0.7.0, from a checkout in an empty folder."""
-    archive = subprocess.check_output(("git", "-C", PROJECT, "archive", commit))
-    subprocess.run(("tar", "-xC", root), input=archive, check=True)
+def install_release(inv: Inv, root: Path, release: str) -> None:
+    """Run `up` of a release, from a checkout in an empty folder."""
+    check_out(release, root)
     places.make_venv(root)
     (root / ".state").symlink_to(state.STATE)
     subprocess.run((root / "inv", "up", *inv.options), cwd=root, check=True)

@@ -20,7 +20,7 @@ from redis_ha.cluster.reading.client import redis_client
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.wait import wait_until
-from tests import servers
+from tests import bare_server, servers
 from tests.contract import inv as inv_module
 from tests.contract.inv import Inv
 from tests.suites.support.bare_sets import provided
@@ -82,16 +82,13 @@ class SourceServer:
             return client.execute_command(*args)
 
     def start(self) -> None:
-        self.folder.mkdir(exist_ok=True)
-        port = ("--port", "0", "--tls-port", str(PORT)) if self.tls else ("--port", str(PORT))
-        self.process = subprocess.Popen(
-            (
-                *("redis-server", "--bind", self.host, *port, "--save", "", "--logfile", "log"),
-                *("--protected-mode", "no", "--repl-diskless-sync-delay", "0"),
-                *("--requirepass", self.password, *self.options),
-            ),
-            cwd=self.folder,
-            env={**os.environ, **provided(self.server)},
+        flags = (
+            *(("--port", "0", "--tls-port", str(PORT)) if self.tls else ()),
+            *("--save", "", "--protected-mode", "no", "--repl-diskless-sync-delay", "0"),
+            *("--requirepass", self.password, *self.options),
+        )
+        self.process = bare_server.start(
+            self.folder, self.host, PORT, flags=flags, variables=provided(self.server)
         )
         wait_until(self._answers, what="the source answers", timeout_s=30)
 
@@ -101,8 +98,7 @@ class SourceServer:
         return False
 
     def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        bare_server.stop(self.process)
 
     def restart_empty(self) -> None:
         self.stop()
@@ -138,20 +134,16 @@ def running(source: SourceServer) -> Iterator[SourceServer]:
 @contextmanager
 def watched(source: SourceServer) -> Iterator[redis.Redis]:
     """Run a Sentinel that can fail the source over on its own, and yield its client."""
-    (config := source.folder / "sentinel.conf").write_text(
-        f"bind {source.host}\nport {SENTINEL_PORT}\nlogfile sentinel.log\n"
+    config = (
         f"sentinel monitor {MASTER_NAME} {source.host} {PORT} 1\n"
-        f"sentinel down-after-milliseconds {MASTER_NAME} 2000\n"
+        f"sentinel down-after-milliseconds {MASTER_NAME} 2000"
     )
-    command, variables = ("redis-server", config, "--sentinel"), provided(source.server)
+    place, variables = (source.folder, source.host, SENTINEL_PORT), provided(source.server)
     with (
-        subprocess.Popen(command, cwd=source.folder, env={**os.environ, **variables}) as process,
+        bare_server.running(*place, config, role="sentinel", variables=variables),
         redis.Redis(source.host, SENTINEL_PORT, protocol=2) as client,
     ):
-        try:
-            yield client
-        finally:
-            process.kill()
+        yield client
 
 
 def writing(source: SourceServer, pause_s: float = 0.005) -> Writer:

@@ -15,7 +15,7 @@ from redis_ha.cluster.reading.client import all_servers, send
 from redis_ha.nodes import Node
 from redis_ha.nodes.tls import NODE_CERTIFICATE
 from redis_ha.wait import now_s, pause_until, wait_until
-from tests.contract.existing_servers import start_server
+from tests import bare_server
 from tests.suites.support.everyday_clients import (
     TIMEOUT_S,
     Address,
@@ -102,8 +102,7 @@ def single_redis(day: Day, folder: Path) -> Iterator[None]:
             return bool(client.ping())
         return False
 
-    with ExitStack() as stack:
-        start_server(stack, folder, address, port, "\n".join(lines))
+    with bare_server.running(folder, address, port, "\n".join(lines)):
         wait_until(answers, what="the single Redis answers", timeout_s=TIMEOUT_S)
         yield
 

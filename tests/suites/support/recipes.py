@@ -17,7 +17,8 @@ from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests import servers
-from tests.php.servers import ADDRESS, free_port
+from tests.bare_server import free_port
+from tests.php.servers import ADDRESS
 from tests.suites.support import FILES, applications
 from tests.suites.support.applications import PROXY_NODE, Application, Running
 from tests.suites.support.local_set import LocalSet, started

@@ -1,7 +1,7 @@
 """No single fault reaches a visitor of the web node, and a page without a fault stays as fast."""
 
 import json
-import subprocess
+import shutil
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -25,6 +25,7 @@ from redis_ha.optional.web.role import ROLE, SESSIONS, Web
 from redis_ha.provision import apply
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
+from tests.earlier_releases import check_out
 from tests.php import servers
 from tests.php.visits import count, visitor
 from tests.suites.conftest import SaveRecord
@@ -45,7 +46,7 @@ pytestmark = [pytest.mark.week, pytest.mark.usefixtures("settled"), pytest.mark.
 SESSION_PAGE = "ha/probe/session.php?drill=outage&key=visitor:1"
 QUICK_S = 0.5
 TIMEOUT_S = 30
-RELEASE = "f478fc61d6d9c3a7295dfa4b28466be58eb190af"
+RELEASE = "0.6.0"
 REQUESTS = 3000
 SLOWDOWN = 1.05
 
@@ -142,10 +143,10 @@ def sites_of_both_releases(settings: dict[str, object]) -> Iterator[dict[str, se
         sites = {}
         for name in ("released", "present"):
             folder = Path(path, name)
-            folder.mkdir()
-            source = ("git", "archive", RELEASE) if name == "released" else ("tar", "-c")
-            packed = subprocess.run((*source, "php"), cwd=PROJECT, check=True, capture_output=True)
-            subprocess.run(("tar", "-xC", folder), input=packed.stdout, check=True)
+            if name == "released":
+                check_out(RELEASE, folder, "php")
+            else:
+                shutil.copytree(PROJECT / "php", folder / "php", symlinks=True)
             sites[name] = stack.enter_context(
                 servers.running_fpm(folder, settings, php=folder / "php", has_opcache=True)
             )

@@ -3,17 +3,15 @@
 import pytest
 import redis
 
-from redis_ha import proc
-from redis_ha.providers import local
 from redis_ha.wait import wait_until
-from tests.php.servers import free_port
+from tests import bare_server
+from tests.bare_server import free_port
 
 
 @pytest.fixture(scope="session")
 def write_snapshot(tmp_path_factory):
     """Return a function that gives the snapshot after some commands."""
     folder, port = tmp_path_factory.mktemp("snapshots"), free_port()
-    options = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(folder))
 
     def answers():
         try:
@@ -27,7 +25,7 @@ def write_snapshot(tmp_path_factory):
         return (folder / "dump.rdb").read_bytes()
 
     with (
-        proc.background(str(local.locate_server()), *options, "--databases", "64"),
+        bare_server.running(folder, "127.0.0.1", port, "databases 64"),
         redis.Redis("127.0.0.1", port, retry=None) as client,
     ):
         wait_until(answers, what="the server answers", timeout_s=60)

@@ -5,7 +5,6 @@ from functools import partial
 
 import pytest
 
-from redis_ha import proc
 from redis_ha.guard import compare
 from redis_ha.guard.connection import Connection, pairs
 from redis_ha.guard.election import Announcer
@@ -13,8 +12,8 @@ from redis_ha.guard.mark import Mark
 from redis_ha.guard.server import DEMOTE, PROMOTE, write_mark_when_full
 from redis_ha.guard.survey import Survey
 from redis_ha.guard.system import System
-from redis_ha.providers import local
-from tests.php.servers import free_port
+from tests import bare_server
+from tests.bare_server import free_port
 from tests.unit.guard.simulation.node import Program
 from tests.unit.guard.simulation.world import Setup, World
 
@@ -22,11 +21,10 @@ ADDRESSES = ("127.0.0.1", "127.0.0.2")
 REDIS = (
     *("--requirepass", "secret", "--masterauth", "secret", "--masteruser", "held"),
     *("--replicaof", "127.0.0.1", "0", "--min-replicas-to-write", "1", "--appendonly", "yes"),
-    *("--repl-diskless-sync-delay", "0", "--logfile", "log"),
+    *("--repl-diskless-sync-delay", "0"),
 )
 SENTINEL = """\
 requirepass secret
-logfile log
 sentinel monitor set 127.0.0.1 {port} 2
 sentinel down-after-milliseconds set 2000
 sentinel known-replica set 127.0.0.2 {port}
@@ -119,21 +117,17 @@ def of_model(script):
 @pytest.mark.parametrize("script", [replication, election])
 def test_model_answers_as_a_real_server(script, tmp_path):
     expected, config = of_model(script)
-    port, sentinel_port, program = free_port(), free_port(), str(local.locate_server())
+    port, sentinel_port = free_port(), free_port()
     config = config._replace(
         port=port, servers=ADDRESSES, sentinels=(f"127.0.0.1:{sentinel_port}",), state=tmp_path
     )
     with ExitStack() as stack:
         for address in ADDRESSES if script is replication else ():
-            (folder := tmp_path / address).mkdir()
-            place = "--bind", address, "--port", str(port), "--dir", str(folder)
-            stack.enter_context(proc.background(program, *place, *REDIS))
+            stack.enter_context(bare_server.running(tmp_path / address, address, port, flags=REDIS))
         if script is election:
-            (file := tmp_path / "sentinel.conf").write_text(
-                f"dir {tmp_path}\n" + SENTINEL.format(port=port, run_id="a" * 40)
-            )
-            place = "--bind", "127.0.0.1", "--port", str(sentinel_port)
-            stack.enter_context(proc.background(program, str(file), "--sentinel", *place))
+            text = SENTINEL.format(port=port, run_id="a" * 40)
+            place = (tmp_path, "127.0.0.1", sentinel_port)
+            stack.enter_context(bare_server.running(*place, text, role="sentinel"))
         system = System(config)
         system.connect = partial(_connect, stack, system.connect)
         results = list(

@@ -9,7 +9,7 @@ from redis_ha import proc
 from redis_ha.inventory.access import Access
 from redis_ha.nodes import LOOPBACK
 from redis_ha.wait import wait_until
-from tests.php.servers import free_port
+from tests.bare_server import free_port
 from tests.servers import SERVERS
 from tests.unit.procedures.steps import is_ready
 

@@ -12,7 +12,7 @@ from redis_ha.nodes import LOOPBACK
 from redis_ha.nodes.accounts import hashed
 from redis_ha.providers import local
 from redis_ha.wait import wait_until
-from tests.php.servers import free_port
+from tests.bare_server import free_port
 from tests.unit.procedures.fake import config, connection
 from tests.unit.procedures.fake.machine import Machine
 from tests.unit.procedures.fake.world import World

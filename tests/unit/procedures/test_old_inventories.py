@@ -24,7 +24,7 @@ from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision import machines, records
 from redis_ha.provision.access import firewall
 from redis_ha.roles import guard
-from redis_ha.templates import PROJECT
+from tests.earlier_releases import check_out
 from tests.unit.procedures import earlier_release, sets
 from tests.unit.procedures.operators import Operator, team
 
@@ -285,7 +285,6 @@ def test_run_for_one_service_records_its_new_node_but_no_new_server(team):
         ben.up()
 
 
-RELEASES = {"0.4.0": "07adac83", "0.5.0": "15990acd"}
 INVENTORY = """
 extends = "default"
 without = ["web1"]
@@ -297,14 +296,12 @@ APPLICATION_SERVER = ', { name = "app1", host = 21, roles = ["proxy"] }'
 RECORDS = (identity.INVENTORY, records.ACCESS_FILE)
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture(scope="module", params=["0.4.0", "0.5.0"])
 def release(request, tmp_path_factory):
     """Return a checkout of an earlier release."""
     root = tmp_path_factory.mktemp("release") / request.param
-    root.mkdir()
     paths = ("redis_ha", "files", "provision", "inventories", "tests/unit/procedures/fake")
-    command = ("git", "-C", PROJECT, "archive", RELEASES[request.param], *paths)
-    subprocess.run(("tar", "-xC", root), input=subprocess.check_output(command), check=True)
+    check_out(request.param, root, *paths)
     (root / "tests/__init__.py").touch()
     return root
 

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import redis
 
-from redis_ha import proc
 from redis_ha.backup import held_files, history_files
 from redis_ha.backup.aof import read_commands
 from redis_ha.backup.merge import main
@@ -17,7 +16,8 @@ from redis_ha.guard.history import UNDO_FOLDER
 from redis_ha.guard.mark import Mark
 from redis_ha.providers import local
 from redis_ha.wait import wait_until
-from tests.php.servers import free_port
+from tests import bare_server
+from tests.bare_server import free_port
 
 PASSWORD = "secret"
 MARKS = count(1)
@@ -145,8 +145,8 @@ class Bench:
 def running(folder: Path):
     """Start the server that PATH has."""
     port = free_port()
-    options = ("--bind", "127.0.0.1", "--port", str(port), "--dir", str(folder), "--hz", "200")
     files = ("--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0")
+    flags = (*files, "--hz", "200", "--requirepass", PASSWORD)
     login = {"password": PASSWORD, "protocol": 2, "retry": None}
 
     def connect():
@@ -161,7 +161,7 @@ def running(folder: Path):
         return None
 
     with (
-        proc.background(str(local.locate_server()), *options, *files, "--requirepass", PASSWORD),
+        bare_server.running(folder, "127.0.0.1", port, flags=flags),
         wait_until(connect, what="the server answers", timeout_s=60) as client,
     ):
         client.response_callbacks.clear()

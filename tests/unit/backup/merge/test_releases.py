@@ -9,16 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.templates import PROJECT
+from tests.earlier_releases import check_out
 from tests.unit.backup.merge.bench import Bench, running
 
 pytestmark = pytest.mark.slow
-COMMITS = {
-    "0.4.0": "07adac83dc35677bea621be77a232dfe5e86efcc",
-    "0.5.0": "15990acd8154ff9450a7a7d58b92844265c097c8",
-    "0.6.0": "f478fc61d6d9c3a7295dfa4b28466be58eb190af",
-    "0.7.0": "f7bfd72a029ca6bdb90c62c8b4ff6dc6d8eeddda",
-}
+VERSIONS = ("0.4.0", "0.5.0", "0.6.0", "0.7.0")
 PROGRAM = Path(__file__).with_name("run_release.py")
 UNKNOWN = "the history no longer has these commands"
 CARTS = [f"shop:cart:{number}" for number in range(1200)]
@@ -65,16 +60,13 @@ def bench(server):
 
 @pytest.fixture(scope="module")
 def releases(server, tmp_path_factory):
-    def extract(commit):
+    def extract(version):
         root = tmp_path_factory.mktemp("release")
-        command = ("git", "-C", PROJECT, "archive", commit, "redis_ha/backup", "redis_ha/guard")
-        subprocess.run(
-            ("tar", "-x", "-C", root), input=subprocess.check_output(command), check=True
-        )
+        check_out(version, root, "redis_ha/backup", "redis_ha/guard")
         (root / "redis_ha/__init__.py").touch()
         return Release(root, server)
 
-    return {version: extract(commit) for version, commit in COMMITS.items()}
+    return {version: extract(version) for version in VERSIONS}
 
 
 def delete_counters(bench, keys, page=None):
@@ -94,7 +86,7 @@ def values(bench, keys):
     return {*bench("MGET", *keys)}
 
 
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", VERSIONS)
 def test_ids_of_large_commands_and_flushes_select_the_same_commands(bench, releases, version):
     script = "for n = 1, 150 do redis.call('SET', 'd:' .. n, 1) redis.call('DEL', 'd:' .. n) end"
     delete_counters(bench, [f"a:{number}" for number in range(100)])
@@ -125,7 +117,7 @@ def test_id_of_a_run_of_0_5_0_is_refused_before_its_undo_has_begun(bench, releas
     assert (values(bench, CARTS), values(bench, SESSIONS[0])) == ({"1"}, {None})
 
 
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("page", [None, 600], ids=["one command", "two commands"])
 @pytest.mark.parametrize("has_new_ids", [False, True], ids=["old ids", "new ids"])
 def test_unfinished_undo_is_finished(bench, releases, version, page, has_new_ids):
