@@ -53,7 +53,7 @@ nox.options.error_on_missing_interpreters = True
 nox.options.sessions = ["unit", "lint", "shell", "lifecycle"]
 
 SCRIPT_PATTERNS = ("*.sh", "*.bash", "*.bats")
-CI_SCRIPTS = (".ci/install", ".ci/job", ".ci/job-inside", ".ci/run")
+CI_SCRIPTS = (".ci/install", ".ci/job", ".ci/job-inside", ".ci/report-failure", ".ci/run")
 BARE_PATH = ("-p", "tests.bare_path")
 """Quick tests see only the programs of a minimal Debian, and those that they declare."""
 SHORT_SOAK = ("--seed=5", "--shrink-minutes=0")

@@ -37,3 +37,20 @@ jobs:
           persist-credentials: false
       - run: ./inv --version
       - run: .venv/bin/pytest tests/manual --night -k readme_with_docker
+
+  report:
+    name: open an issue
+    needs: [nightly, readme]
+    if: always() && github.event_name == 'schedule' && (contains(needs.*.result, 'failure') || contains(needs.*.result, 'cancelled'))
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      contents: read
+      issues: write # for the issue that reports the failure
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - run: .ci/report-failure nightly
+        env:
+          GH_TOKEN: ${{ github.token }}

@@ -18,16 +18,18 @@ permissions: {}
 
 env:
   WORKFLOW: ${{ inputs.workflow }}
+  IMAGE_FILE: /tmp/redis-ha-ci.tar
 
 jobs:
   list:
-    name: list the jobs
+    name: list the jobs, and build their image
     runs-on: ubuntu-24.04
-    timeout-minutes: 5
+    timeout-minutes: 30
     permissions:
       contents: read
     outputs:
       jobs: ${{ steps.matrix.outputs.jobs }}
+      image: ${{ steps.image.outputs.key }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -36,6 +38,19 @@ jobs:
         run: |
           jobs=$(.ci/job "$WORKFLOW")
           echo "jobs=$jobs" >>"$GITHUB_OUTPUT"
+      - id: image
+        name: name the image, which gets new packages each week
+        run: echo "key=image-$(date +%G-%V)-$SOURCES" >>"$GITHUB_OUTPUT"
+        env:
+          SOURCES: ${{ hashFiles('.ci/**', 'provision/common/**', 'docker/node/rootfs/**') }}
+      - id: cache
+        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          key: ${{ steps.image.outputs.key }}
+          path: ${{ env.IMAGE_FILE }}
+          lookup-only: true # it still saves a new file when this job ends
+      - if: steps.cache.outputs.cache-hit != 'true'
+        run: .ci/job --save "$IMAGE_FILE"
 
   job:
     name: ${{ matrix.job }}
@@ -56,6 +71,10 @@ jobs:
       - name: free disk space, as a runner promises only 14 GB
         if: runner.environment == 'github-hosted' && !env.ACT # never on a machine of your own
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
+      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          key: ${{ needs.list.outputs.image }}
+          path: ${{ env.IMAGE_FILE }}
       - name: run the job, and stop it in time to keep its reports
         run: timeout "$((MINUTES - 10))m" .ci/job "$WORKFLOW" "$JOB"
         env:
@@ -69,3 +88,4 @@ jobs:
           name: reports-${{ matrix.job }}
           path: reports/
           if-no-files-found: ignore
+          retention-days: 14

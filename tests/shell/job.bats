@@ -5,7 +5,7 @@
 load stubs
 
 setup() {
-	unset GITHUB_ACTIONS GITHUB_STEP_SUMMARY
+	unset GITHUB_ACTIONS GITHUB_STEP_SUMMARY IMAGE_FILE
 	mkdir -p "$BATS_TEST_TMPDIR/checkout/reports/running"
 	cd "$BATS_TEST_DIRNAME/../.." || return
 	cp -r --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
@@ -69,6 +69,21 @@ engine() {
 	run "$job" checks failovr
 	[ "$status" -eq 2 ]
 	refute grep -e '--target job' "$calls"
+}
+
+@test "a job takes the saved images, and builds none" {
+	stub docker 'if [ "$1" = save ]; then touch "$3"; fi'
+	"$job" --save "$BATS_TEST_TMPDIR/images.tar"
+	: >"$calls"
+	IMAGE_FILE=$BATS_TEST_TMPDIR/images.tar "$job" checks quick
+	grep 'redis-ha-ci:job bash .ci/job-inside checks quick$' "$calls"
+	refute grep '^docker build' "$calls"
+}
+
+@test "a job builds its image if the cache has lost the file" {
+	engine none 0
+	IMAGE_FILE=$BATS_TEST_TMPDIR/missing.tar "$job" checks quick
+	grep -e '--target job' "$calls"
 }
 
 @test "a failed build starts no container" {

@@ -12,7 +12,7 @@ import yaml
 
 from redis_ha.templates import PROJECT
 from tests.runner import workflows
-from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, WEEKLY, runs_of
+from tests.runner.sessions import NIGHTLY, PULL_REQUEST, QUICK, WEEKLY, runs_of, table
 
 
 def jobs_in(workflow: str) -> dict[str, Any]:
@@ -49,8 +49,19 @@ def test_the_last_job_passes_only_after_success_and_says_why(result: str) -> Non
 
 @pytest.mark.parametrize("workflow", ["nightly", "weekly"])
 def test_every_scheduled_job_of_a_private_repository_needs_the_variable(workflow: str) -> None:
-    (condition,) = {job["if"] for job in jobs_in(workflow).values()}
+    (condition,) = {job["if"] for name, job in jobs_in(workflow).items() if name != "report"}
     assert "!github.event.repository.private || vars.SCHEDULED_TESTS" in condition
+
+
+@pytest.mark.parametrize("workflow", ["nightly", "weekly"])
+def test_failure_of_any_scheduled_job_is_reported(workflow: str) -> None:
+    jobs = jobs_in(workflow)
+    assert {*jobs.pop("report")["needs"]} == jobs.keys()
+
+
+def test_the_week_tries_each_system_that_only_github_has() -> None:
+    matrix = jobs_in("weekly")["servers"]["strategy"]["matrix"]["include"]
+    assert {entry["image"] for entry in matrix} == {*table()["systems"].unscheduled}
 
 
 def test_only_a_hosted_runner_loses_files() -> None:
