@@ -3,6 +3,7 @@
 nox -s failover           one session, on every provider that this machine has
 nox -s 'failover(local)'  on one provider; options after `--` go to pytest
 nox -t rest               a whole tier; also `nightly` and `weekly`. Add -l to list its sessions
+TEST_TIERS=nightly nox -s failover   one session, as that tier runs it
 """
 
 import os

@@ -26,6 +26,8 @@ OF_OTHERS = {
     "--shrink-minutes": "tests/soak",
     "--checkout": "tests/soak",
     "--handover": "tests/soak",
+    "--parallel": "tests/runner/release.py",
+    "--reset": "tests/runner/release.py",
     "--upgrade": "requirements/lock.sh",
     "--root": "provision/",
     "--no-recreate": "docker compose",
