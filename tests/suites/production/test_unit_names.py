@@ -58,11 +58,12 @@ def test_first_up_refuses_a_handwritten_unit(inv: Inv, machines: Machines) -> No
     assert "redis" not in shell(machines, 1, "ls /etc").split()
 
 
-def test_upgrade_moves_the_drop_in_without_a_restart(
+def test_upgrade_moves_the_drop_in_without_a_restart_of_redis(
     inv: Inv, machines: Machines, tmp_path: Path
 ) -> None:
     def pids() -> list[str]:
-        show = "systemctl show --property=MainPID --value redis-sentinel"
+        """Only those of Redis: since 0.10.0, Sentinel restarts for its new working directory."""
+        show = "systemctl show --property=MainPID --value"
         return [shell(machines, number, f"{show} {unit}") for number, unit in REAL_NAMES.items()]
 
     install_release(inv, tmp_path, "0.7.0")
