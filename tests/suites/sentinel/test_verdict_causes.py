@@ -73,7 +73,7 @@ def test_copies_that_exceed_the_output_buffer(servers: BareSet) -> None:
         client.config_set("min-replicas-to-write", 0)
         cause = r"started \d+ full syncs.*`client-output-buffer-limit replica`"
         wait_for_problem(servers, cause, lambda: client.set("large", "x" * 60_000))
-    log = Path(servers.info(MASTER)["config_file"]).with_name("log").read_text().splitlines()
+    log = Path(servers.info(MASTER)["config_file"]).with_name("redis.log").read_text().splitlines()
     replica = RedisState("follower", servers.addresses[FOLLOWER], "replica", PORT, 100)
     assert "overflow the master's output buffer" in replication.master_log_cause(log, replica)
 
