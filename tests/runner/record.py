@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from statistics import median
 from threading import Lock
+from typing import Any
 
 from redis_ha.report import REPORTS
 from redis_ha.templates import PROJECT
@@ -77,8 +78,8 @@ def read(path: Path) -> dict[str, list[Entry]]:
     lines = path.read_text(encoding="utf-8").splitlines() if path.exists() else []
     entries = defaultdict(list)
     for row in sorted(csv.DictReader(lines), key=lambda row: row["ended"]):  # git may merge rows
-        numbers = {name: int(row[name]) for name in ("seconds", "tests")}
-        entries[row["session"]].append(Entry(**row | numbers))
+        values: dict[str, Any] = {**row, "seconds": int(row["seconds"]), "tests": int(row["tests"])}
+        entries[row["session"]].append(Entry(**values))
     return entries
 
 

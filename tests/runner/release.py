@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from threading import Event, Timer
 
+from redis_ha.errors import RedisHaError
 from redis_ha.text import did_you_mean
 from redis_ha.wait import now_s
 from tests.runner import record
@@ -168,4 +169,7 @@ def main(args: Sequence[str] | None = None) -> int:
 if __name__ == "__main__":
     # A background job ignores SIGINT, and so would the sessions that it starts.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except RedisHaError as error:  # an image cannot be built
+        sys.exit(str(error))
