@@ -141,6 +141,12 @@ def missing_program(item: pytest.Item) -> str | None:
     return next(sessions.missing(declared_programs(item)), None)
 
 
+def lacking(item: pytest.Item) -> list[str]:
+    """Return the names of the needs and programs of a test that this machine lacks."""
+    needs = [marker.args[0] for marker in item.iter_markers("needs") if NEEDS[marker.args[0]]()]
+    return needs + [name for name in declared_programs(item) if any(sessions.missing([name]))]
+
+
 def _is_ci() -> bool:
     return os.environ.get("CI") == "true"
 
@@ -168,7 +174,7 @@ class Skips:
                 item.add_marker("machine")
             reason = wrong_provider(item, self.provider) or too_slow(item, self.provider)
             if not reason and (reason := self._lack(item)):
-                item.user_properties.append((LACKING, reason))
+                item.user_properties.append((LACKING, ", ".join(lacking(item))))
             if reason:
                 item.user_properties.append(HAS_REASON)
                 item.add_marker(pytest.mark.skip(reason=reason))

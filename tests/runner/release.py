@@ -46,7 +46,7 @@ class History:
         if any(entry.result == FAILED for entry in of_commit):
             return "failed; it runs again on a later commit"
         if self.result == INCOMPLETE:
-            return f"{self.entries[-1].note}; then run it with --reset"
+            return f"{self.entries[-1].note}; --reset runs it again"
         return self.run.blocker()
 
 

@@ -68,8 +68,8 @@ class Results:
             self.failed.append(Case(name, _message(errors[0])))
         elif (skip := case.find("skipped")) is not None:
             self.skipped.append(Case(name, _message(skip)))
-            if case.find(f".//property[@name='{LACKING}']") is not None:
-                self.lacking.add(_message(skip))
+            properties = case.iterfind(f".//property[@name='{LACKING}']")
+            self.lacking |= {element.attrib["value"] for element in properties}
         else:
             self.passed += 1
 
@@ -103,9 +103,9 @@ class Outcome:
             return STOPPED, ""
         if self.status:
             return FAILED, _short(self._cause())
-        if self.tests.lacking or self.tests.all_skipped:
-            return INCOMPLETE, _short(min(self.tests.lacking, default="all its tests were skipped"))
-        return PASSED, ""
+        if lacking := self.tests.lacking:
+            return INCOMPLETE, f"tests were {LACKING} {', '.join(sorted(lacking))}"
+        return (INCOMPLETE, "all tests were skipped") if self.tests.all_skipped else (PASSED, "")
 
     def failures(self) -> Iterator[str]:
         """Yield a line for each failed test, or else for the session if it has failed."""

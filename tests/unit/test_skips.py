@@ -170,4 +170,4 @@ def test_an_undeclared_program_is_hidden(pytester: pytest.Pytester) -> None:
 def test_report_tells_a_lack_from_another_provider(pytester: pytest.Pytester) -> None:
     run(pytester, TESTS, "--junitxml=junit-it.xml")
     results = read_results(pytester.path, "it", 0)
-    assert (len(results.skipped), results.lacking) == (2, {"this machine has no printer"})
+    assert (len(results.skipped), results.lacking) == (2, {"a printer"})

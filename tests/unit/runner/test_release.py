@@ -91,10 +91,10 @@ def test_reset_repeats_only_the_named_sessions(checkout):
 
 
 def test_session_that_has_left_out_tests_has_not_passed(checkout):
-    tests = Results(3, skipped=[Case("test_site", "no TYPO3")], lacking={"no TYPO3"})
+    tests = Results(3, skipped=[Case("test_site", "no TYPO3")], lacking={"TYPO3"})
     checkout.outcomes["sync"] = Outcome("sync", tests=tests)
     assert (checkout("--minutes 9 sync"), checkout.status) == (["sync"], 1)
-    assert checkout.lines[0] == "no TYPO3; then run it with --reset:"
+    assert checkout.lines[0] == "tests were left out for lack of TYPO3; --reset runs it again:"
     assert checkout("--minutes 9 sync") == []
     assert checkout("--minutes 9 sync --reset") == ["sync"]
 
