@@ -20,7 +20,7 @@ from typing import Any
 from redis_ha.report import REPORTS
 from redis_ha.templates import PROJECT
 from tests.runner.sessions import TABLE
-from tests.runner.summary import PASSED, Outcome
+from tests.runner.summary import INCOMPLETE, PASSED, Outcome
 
 RELEASE_RUN = PROJECT / "tests/release-run.csv"
 """It is in git, so that a release run can continue on another machine."""
@@ -100,10 +100,11 @@ def uncommitted_files() -> list[str]:
 
 
 def with_minutes(table: str, entries: dict[str, list[Entry]]) -> str:
-    """Return the text of the table with the median duration of each session that has passed."""
+    """Return the text of the table with the median duration of each session that has not failed."""
     minutes = tomllib.loads(table)["minutes"]
     for name, of_session in entries.items():
-        if seconds := [entry.seconds for entry in of_session if entry.result == PASSED]:
+        finished = (entry for entry in of_session if entry.result in (PASSED, INCOMPLETE))
+        if seconds := [entry.seconds for entry in finished]:
             minutes[name] = median(seconds) / 60
     lines = "".join(f'"{name}" = {minutes[name]:.1f}\n' for name in sorted(minutes))
     return MINUTES.sub(f"[minutes]\n{lines}", table)
