@@ -90,7 +90,7 @@ def test_site_accepts_the_address_of_its_node(inv: Inv, machines: Machines) -> N
         assert b"<html" in page.read()
 
 
-@pytest.mark.parametrize("command", DAILY_WORK)
+@pytest.mark.parametrize("command", DAILY_WORK, ids=lambda words: words.replace(NAME, "NAME"))
 def test_command_succeeds_and_shows_no_password(inv: Inv, command: str) -> None:
     succeed(inv, *shlex.split(command))
 

@@ -34,7 +34,8 @@ ENTERPRISE = PROJECT / "tests/suites/support/files/hosts/enterprise.Dockerfile"
 LIBRARY = "provision/common/lib.sh"
 USER, PASSWORD = "olga", "Schloß und Riegel"
 JUMP = "jump"
-NAME = "suite-of-hosts"
+NAME = f"suite-{os.getpid()}"
+"""The name of the set. Suites that run side by side must not share its state folder."""
 SETTINGS = """\
 [hosts]
 user = "{user}"
