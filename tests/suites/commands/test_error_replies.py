@@ -36,20 +36,29 @@ class Case:
         cause: causes the error.
         on: the role of the server, `master` or `replica`.
         status: the exit status of the commands that fail.
+        is_drift: the cause is a setting, so `up` ends the error with the inventory's value.
     """
 
     cause: CauseError
     message: str
     on: str = "master"
     status: int = 1
+    is_drift: bool = False
 
 
 CASES = {
-    "OOM": Case(server_errors.out_of_memory, "MiB and nothing can be evicted (noeviction) (OOM)"),
-    "MISCONF": Case(server_errors.snapshot_failed, "its last snapshot failed (MISCONF)"),
+    "OOM": Case(
+        server_errors.out_of_memory,
+        "MiB and nothing can be evicted (noeviction) (OOM)",
+        is_drift=True,
+    ),
+    "MISCONF": Case(
+        server_errors.snapshot_failed, "its last snapshot failed (MISCONF)", is_drift=True
+    ),
     "NOREPLICAS": Case(
         server_errors.too_few_replicas,
         "`min-replicas-to-write` is 3 (NOREPLICAS); set it to 2 at most",
+        is_drift=True,
     ),
     "BUSY": Case(server_errors.busy, "is busy with a script or function"),
     "BUSY replica": Case(server_errors.busy, "is busy with a script or function", on="replica"),
@@ -143,6 +152,8 @@ def test_every_command_reports_the_error_of_the_server(
     name = affected_server(environment, case)
     with server_errors.connected(environment, name) as server, case.cause(server):
         for command, run in COMMANDS.items():
+            if case.is_drift and run is up:
+                continue
             with pytest.raises(RedisHaError) as error:
                 run(environment, tmp_path)
             message = str(error.value)
@@ -150,6 +161,9 @@ def test_every_command_reports_the_error_of_the_server(
             assert case.message in message, command
             assert not is_reported_down(name, message), command
             assert error.value.exit_status == case.status, command
+        if case.is_drift:
+            up(environment, tmp_path)
+            assert health.problems(query.read_snapshot(environment)) == []
     assert wait.wait_healthy(environment).master == master
 
 
