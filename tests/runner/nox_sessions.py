@@ -16,7 +16,9 @@ from filelock import FileLock
 from nox import _options
 
 from redis_ha.templates import PROJECT
+from redis_ha.text import unknown_name
 from tests.runner.sessions import (
+    SELECTED,
     TIER_OPTIONS,
     Run,
     Session,
@@ -106,6 +108,9 @@ def register_table() -> None:
     words = (*(options.tags or ()), (options.keywords or "").strip())
     if tiers := [word for word in words if word in TIER_TAGS]:
         select_tiers(tiers)
+    for tier in selected_tiers():
+        if tier not in TIER_TAGS:  # the sessions would pass with the tests of a pull request
+            sys.exit(f"{SELECTED}: {unknown_name('tier', tier, TIER_TAGS)}")
     for row in table().values():
         if row.about:
             _register(row, row.name, row.about)

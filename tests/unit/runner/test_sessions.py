@@ -100,6 +100,13 @@ def test_every_spelling_of_a_tier_selects_its_tests(line, options, monkeypatch) 
     assert run_named("undo").options(sessions.selected_tiers()) == options
 
 
+def test_a_misspelt_tier_is_refused(monkeypatch) -> None:
+    monkeypatch.setattr("sys.argv", ["nox", "-s", "undo"])
+    monkeypatch.setenv(sessions.SELECTED, "night")
+    with pytest.raises(SystemExit, match=r"TEST_TIERS: unknown tier `night` .*`nightly`"):
+        nox_sessions.register_table()
+
+
 @pytest.mark.slow
 def test_ctrl_c_leaves_pytest_time_to_clean_up(tmp_path) -> None:
     (tmp_path / "interrupt.py").write_text(INTERRUPTED)
