@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from threading import Event
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from redis_ha.drill.history import Operation
 from redis_ha.drill.web_history import EditedPage
@@ -36,11 +36,19 @@ class ClientProgram(Protocol):
         """Return its configuration as one line of JSON."""
 
 
+class Progress(NamedTuple):
+    """How much a kind of client has done of what must precede a fault."""
+
+    kind: str
+    done: int
+    required: int
+
+
 class WebProgram(ClientProgram, Protocol):
     """The clients on a web node."""
 
-    def warm_up(self, acknowledged: Sequence[Operation]) -> Iterable[tuple[int, int]]:
-        """Return the count so far and the required count of all that must precede a fault."""
+    def warm_up(self, acknowledged: Sequence[Operation]) -> Iterable[Progress]:
+        """Return the progress of its kinds of client."""
 
 
 class VisitedSite(Protocol):

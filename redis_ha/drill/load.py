@@ -23,7 +23,7 @@ from redis_ha.drill import external_clients, hooks
 from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import SITE_PAGE, History, Operation
-from redis_ha.drill.hooks import VisitedSite, WebProgram
+from redis_ha.drill.hooks import Progress, VisitedSite, WebProgram
 from redis_ha.drill.web_history import ALL_KINDS, OF_SITE, VISIT_KINDS
 from redis_ha.drill.worker import WorkerConfig, WriterConfig
 from redis_ha.errors import RedisHaError, TimedOut
@@ -140,17 +140,17 @@ SITE_PAGES = 20
 """The same for the pages of `--site`."""
 
 
-def slowest_count(history: History, config: WorkerConfig) -> int:
-    """Return the progress of the slowest kind of client; `WRITES` means that it is ready."""
+def slowest_kind(history: History, config: WorkerConfig) -> Progress:
+    """Return the progress of the kind of client that is furthest from being ready."""
     acknowledged = [op for op in history if op.acknowledged]
     counts = Counter(op.kind for op in acknowledged)
     required = {load.kind: WRITES for load in LOADS}
     required |= {client.kind: WRITES for client in config.external_clients}
     required |= {SITE_PAGE: SITE_PAGES} if config.site else {}
-    progress = [(counts[kind], needed) for kind, needed in required.items()]
+    progress = [Progress(kind, counts[kind], needed) for kind, needed in required.items()]
     for web_load in config.web_loads:
         progress += web_load.warm_up(acknowledged)
-    return min(count * WRITES // needed for count, needed in progress)
+    return min(progress, key=lambda of_kind: of_kind.done / of_kind.required)
 
 
 WORKER_COMMAND = (sys.executable, "-P", "-m", "redis_ha.drill.worker")
@@ -247,22 +247,26 @@ class Workload:
         """Wait until every kind of client has written, from now on.
 
         Raises:
-            TimedOut: one has not, so a drill would prove nothing. The message quotes the last
-                error reply to a write.
+            TimedOut: one has not, so a drill would prove nothing. The message names it, and
+                quotes the last error.
         """
         before, since_s = len(self.read_history()), now_s()
 
-        def count() -> int:
+        def progress() -> Progress:
             self._check()
-            return slowest_count(History(list(self.read_history())[before:]), self._config)
+            return slowest_kind(History(list(self.read_history())[before:]), self._config)
+
+        def describe(slowest: Progress) -> str:
+            # Another kind's timeout does not explain the wait, but a server's refusal does.
+            relevant = History(op for op in self.history if op.kind == slowest.kind or op.refused)
+            failure = last_failure(relevant, since_s)
+            return f"{slowest.done} of {slowest.required} from {slowest.kind}{failure}"
 
         wait_until(
-            count,
-            accept=lambda count: count >= WRITES,
-            show=lambda count: (
-                f"{count} from the slowest kind{last_failure(self.history, since_s)}"
-            ),
-            what=f"{WRITES} acknowledged writes from every kind of client",
+            progress,
+            accept=lambda slowest: slowest.done >= slowest.required,
+            show=describe,
+            what="acknowledged writes from every kind of client",
             timeout_s=STEADY_S,
         )
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
 from redis_ha.drill.history import Operation
+from redis_ha.drill.hooks import Progress
 from redis_ha.drill.web_history import EDITOR, LOCK, PAGE, SESSION, VISITOR
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -87,16 +88,18 @@ class WebLoad:
         """Return the configuration for the program as JSON in one line."""
         return json.dumps({**asdict(self), "prefix": prefix})
 
-    def warm_up(self, acknowledged: Sequence[Operation]) -> Iterator[tuple[int, int]]:
-        """Yield the count so far and the required count, for pages and for logins.
+    def warm_up(self, acknowledged: Sequence[Operation]) -> Iterator[Progress]:
+        """Yield the progress of pages and of logins.
 
         Every visitor must have logged in: a fault during a login would look like a lost session.
         """
         counts = Counter(op.kind for op in acknowledged)
-        yield from ((counts[kind], WARM_PAGES[kind]) for kind in self.kinds if kind in WARM_PAGES)
+        for kind in (kind for kind in self.kinds if kind in WARM_PAGES):
+            yield Progress(kind, counts[kind], WARM_PAGES[kind])
         if self.typo3 and VISITOR in self.kinds:
             pages = Counter(op.client for op in acknowledged if op.kind == VISITOR)
-            yield sum(count >= LOGGED_IN_PAGES for count in pages.values()), self.typo3.visitors
+            logged_in = sum(count >= LOGGED_IN_PAGES for count in pages.values())
+            yield Progress(VISITOR, logged_in, self.typo3.visitors)
 
 
 SITE_LOAD = Hook[Callable[[Environment, Node, Collection[str], float], SiteLoad | None]](

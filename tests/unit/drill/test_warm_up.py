@@ -35,22 +35,23 @@ def site(*pages: int) -> list[Operation]:
     return [*writers(), *operations_of(f"{PAGE}-1"), *operations_of(f"{EDITOR}-1", 3), *visitors]
 
 
+def slowest(operations: list[Operation], *visits: WebLoad) -> tuple[str, int, int]:
+    return drill_load.slowest_kind(History(operations), config(*visits))
+
+
 def test_slowest_kind_of_client_counts() -> None:
-    assert (
-        drill_load.slowest_count(History([*writers(), *operations_of("naive-1")]), config())
-        == drill_load.WRITES
-    )
-    assert (
-        drill_load.slowest_count(History([*writers(49), *operations_of("role-0")]), config()) == 49
-    )
-    assert drill_load.slowest_count(History(writers()[1:]), config()) == 49
-    assert drill_load.slowest_count(History(writers()), config(WEB_LOAD)) == 0
+    first = LOADS[0].kind
+    assert slowest([*writers(), *operations_of("naive-1")]) == (first, 50, 50)
+    assert slowest([*writers(49), *operations_of("role-0")]) == (first, 49, 50)
+    assert slowest(writers()[:-1]) == (LOADS[-1].kind, 49, 50)
+    assert slowest(writers(), WEB_LOAD)[:2] == (PAGE, 0)
 
 
 @pytest.mark.parametrize("pages", [(60, 2), (60, 2, 1), (2, 2, 0)])
 def test_load_is_not_warm_before_all_logins(pages: tuple[int, ...]) -> None:
-    assert drill_load.slowest_count(History(site(*pages)), config(WEB_LOAD)) < drill_load.WRITES
+    assert slowest(site(*pages), WEB_LOAD) == (VISITOR, 2, 3)
 
 
 def test_load_is_warm_after_all_logins() -> None:
-    assert drill_load.slowest_count(History(site(2, 2, 2)), config(WEB_LOAD)) == drill_load.WRITES
+    _, done, required = slowest(site(2, 2, 2), WEB_LOAD)
+    assert done == required

@@ -119,6 +119,16 @@ def test_warm_up_error_has_reply_of_redis(tmp_path: Path, monkeypatch: pytest.Mo
             load.wait_warm()
 
 
+def test_warm_up_error_names_the_slowest_kind(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(drill_load, "STEADY_S", 2)
+    with serving(lambda _: (500, "")) as url, Redis().served(tmp_path) as built:
+        site = Site(url, (url,), requests_per_s=100)
+        with Workload(built, tmp_path / "site.csv", share=0.2, site=site) as load:
+            wait_until(lambda: load.read_history().writes(SITE_PAGE), what="a page", timeout_s=30)
+            with pytest.raises(TimedOut, match=r"0 of 20 from site-page; the last .*: 500$"):
+                load.wait_warm()
+
+
 def test_error_of_load_process_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         drill_load, "WORKER_COMMAND", ("sh", "-c", "echo before; echo no such luck >&2")
