@@ -34,6 +34,7 @@ NODES = tuple(
 )
 FAULTS = ("kill", "hang", "host", "replicas-gone", "sentinel-kill", "sentinel-hang", "switchover")
 FOLDER = "/tmp/redis-ha"  # noqa: S108 - in a container of its own
+DATA_FILES = f"{FOLDER}/appendonlydir/"
 RESTART = "run `ddev restart` in the project"
 
 Description = Mapping[str, Any]
@@ -49,6 +50,10 @@ class Container(LimitedUnits):
 
     def run(self, *argv: str, check: bool = True) -> proc.Result:
         return proc.run("docker", "exec", self.id, *argv, where=self.name, check=check)
+
+    def read(self, path: str) -> str | None:
+        """Return the text of a file, None if it is missing."""
+        return self.run("bash", "-c", '[ ! -e "$0" ] || cat "$0"', path).stdout or None
 
     def control(self, *args: str, check: bool = True) -> proc.Result:
         return self.run("bash", "/redis-ha/node.sh", *args, check=check)
@@ -92,8 +97,11 @@ class AddOnNode(LimitedNode):
         return absolute
 
     def read(self, *paths: str) -> dict[str, str | None]:
-        """Return no files: a switchover need not protect settings that `ddev restart` discards."""
-        return dict.fromkeys(paths)
+        """Read only data files: a switchover need not keep settings that `ddev restart` resets."""
+        return {
+            path: self._container.read(path) if path.startswith(DATA_FILES) else None
+            for path in paths
+        }
 
     def why_down(self, process: str) -> Diagnosis:
         return Diagnosis(f"{process} is not running", node=self.name, fix=RESTART)
