@@ -22,7 +22,7 @@ SCRIPT = """#!/bin/sh
 printf '%s\\n' "$*" >>{file}
 """
 SCRIPTS = ("notification", "reconfig")
-"""Names of the scripts, and of the files in Sentinel's folder to which they write."""
+"""Names of the scripts, and of the files in Sentinel's working directory to which they write."""
 TIMEOUT_S = 20.0
 
 
@@ -47,7 +47,7 @@ def with_scripts(environment: Environment, tmp_path: Path) -> Iterator[Environme
     yield with_scripts
     provision(environment)
     for node in with_scripts.sentinel_nodes:
-        files = (node.path(f"/var/lib/redis/{file}") for file in SCRIPTS)
+        files = (node.path(f"{node.layout.config}/{file}") for file in SCRIPTS)
         node.run("rm", "-f", *files, sudo=True)
         node.close()
 
@@ -56,7 +56,7 @@ def script_output(environment: Environment, file: str) -> list[str]:
     """Return the lines that a script has written on all nodes."""
     lines: list[str] = []
     for node in environment.sentinel_nodes:
-        path = node.path(f"/var/lib/redis/{file}")
+        path = node.path(f"{node.layout.config}/{file}")
         lines += (node.read(path)[path] or "").splitlines()
     return lines
 
