@@ -62,7 +62,10 @@ class Sitting:
         """Run each session that is not known to need more time than is left."""
         for session in sessions:
             if not self.stopped.is_set() and now_s() + session.seconds < self.deadline_s:
-                outcome = run_session(session.run.name, stopped=self.stopped)
+                run = session.run
+                # By itself, a session that can share nodes would start the default ones.
+                flags = [f"--inventory={inventory_of(run)}"] if run.session.shares else []
+                outcome = run_session(run.name, *flags, stopped=self.stopped)
                 record.append(record.RELEASE_RUN, Entry.of(outcome, self.commit))
 
 

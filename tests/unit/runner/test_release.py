@@ -26,10 +26,11 @@ class Checkout:
 
     def __init__(self, capsys):
         self.commit, self.now_s, self.outcomes, self._capsys = "aaaaaaaa", 0, {}, capsys
-        self.started, self.status, self.lines = [], 0, []
+        self.started, self.status, self.lines, self.flags = [], 0, [], {}
 
-    def run_session(self, name, stopped):
+    def run_session(self, name, *flags, stopped):
         self.started.append(name)
+        self.flags[name] = flags
         self.now_s += 60
         return self.outcomes.get(name, Outcome(name, seconds=60))
 
@@ -123,6 +124,14 @@ def test_only_sessions_with_nodes_of_their_own_and_no_time_limit_run_side_by_sid
     monkeypatch.setattr(release, "run_session", run_session)
     checkout("--minutes 9 --parallel 4")
     assert (checkout.status, company["timed"], company["undo"] - {"tls"}) == (0, set(), set())
+
+
+def test_session_that_shares_nodes_gets_their_inventory(checkout, monkeypatch):
+    shared = Session("shared", "", provider="local", shares="without-web", **ROW)
+    monkeypatch.setitem(TABLE, "shared", shared)
+    checkout("--minutes 9 shared undo")
+    inventory = sessions.SHARED_NODES["without-web"]
+    assert checkout.flags == {"shared": (f"--inventory={inventory}",), "undo": ()}
 
 
 @pytest.mark.parametrize(
