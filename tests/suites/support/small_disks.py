@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
-from redis_ha.cluster.changing import data_files, wait
+from redis_ha.cluster.changing import data_files, restart, wait
 from redis_ha.cluster.reading.client import redis_client, with_long_timeout
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -23,7 +23,8 @@ def small_disks(
     rewrite(environment)
     try:
         _move_data(environment, nodes, "mount", "-t", "tmpfs", "-o", f"size={size_mib}m", SOURCE)
-        wait.wait_healthy(environment)
+        # A slow move starts an election, and Valkey keeps its votes.
+        restart.reset_sentinels(environment, wait.wait_healthy(environment), print)
         yield
     finally:
         _move_data(environment, [*filter(_is_mounted, nodes)], "umount", "--lazy")
