@@ -13,7 +13,7 @@ from redis_ha.errors import CheckFailed
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import drift
-from redis_ha.provision.apply import provision_required
+from redis_ha.provision import apply, plan
 from redis_ha.provision.scripts import ScriptRun
 
 DETECTION_S = 10.0
@@ -51,7 +51,8 @@ def send_to_sentinel(environment: Environment, node: Node, *words: str) -> str:
 
 def provision_and_check(environment: Environment) -> None:
     """Provision, and check that there are no problems afterwards."""
-    assert health.problems(provision_required(ScriptRun.for_servers(environment, print))) == []
+    snapshot = apply.provision_required(ScriptRun.for_servers(environment, print))
+    assert health.problems(snapshot) == []
 
 
 @contextmanager
@@ -204,6 +205,8 @@ def test_a_replica_with_a_wrong_masterauth_is_reported_with_the_reason(
 def test_files_that_servers_cannot_write_are_reported_and_provision_fixes_them(
     environment: Environment,
 ) -> None:
+    # A suite that starts its own nodes leaves out the optional roles, which would count as drift.
+    apply.provision(environment, plan.optional_roles(environment), print)
     node = environment.sentinel_nodes[-1]
     paths = ("/etc/redis", "/etc/redis/redis.conf", "/etc/redis/sentinel.conf")
     node.run("chown", "root:redis", *paths, sudo=True)
