@@ -221,7 +221,8 @@ def received_pings(node: Node) -> int:
 
 
 def connects(node: Node, other: Node, port: int) -> bool:
-    words = ("timeout", "1", "bash", "-c", f"</dev/tcp/{other.address}/{port}")
+    # `run` would take the usual exit status of `timeout` for the end of its own time limit.
+    words = ("timeout", "--preserve-status", "1", "bash", "-c", f"</dev/tcp/{other.address}/{port}")
     return node.run(*words, check=False).ok
 
 
