@@ -117,11 +117,13 @@ class Actions:
 
     def _join_when_due(self, action: Action, view: View, own: ServerView) -> None:
         """Join the master, but back off if its data may not fit on the disk, and syncs fail."""
-        master, free_mib = view.server(action.target), own.details.free_mib
+        master = view.server(action.target)
+        free_mib = self._system.storage.free_mib_now(self._own.settings)
         if master and 0 <= free_mib <= master.dataset_mib:
             stats = parse_info(self._survey.connection(master.address).call("INFO", "stats"))
             syncs, now_s = int(stats["sync_full"]), self._system.monotonic()
-            if not self._backoff.allows(master.run_id, syncs, free_mib, now_s):
+            # Unlike `free_mib`, the reported space does not dip after each failed sync.
+            if not self._backoff.allows(master.run_id, syncs, own.details.free_mib, now_s):
                 return
         self._join(action, view, own)
 

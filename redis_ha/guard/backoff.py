@@ -24,9 +24,11 @@ class SyncBackoff:
         Args:
             master: its `run_id`.
             syncs: how many full syncs it has begun. An attempt that began none has cost nothing.
+                One can begin several, because Redis repeats a failed sync at once.
         """
-        is_futile = master == self._master and syncs > self._syncs and free_mib <= self._free_mib
-        failures = min(self._failures + 1, len(PAUSES_S) - 1) if is_futile else 0
+        new_syncs = syncs - self._syncs
+        is_futile = master == self._master and new_syncs > 0 and free_mib <= self._free_mib
+        failures = min(self._failures + new_syncs, len(PAUSES_S) - 1) if is_futile else 0
         if now_s - self._attempt_s < PAUSES_S[failures]:
             return False
         self._failures = failures

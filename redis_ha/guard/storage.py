@@ -128,6 +128,12 @@ class Storage:
             report = report._replace(free_mib=max(self._free_mib), dump_mib=_dump_mib(settings))
         return report
 
+    def free_mib_now(self, settings: disk.Settings) -> int:
+        """Return the free space, or -1 if it is unknown. The report shows a drop seconds later."""
+        with suppress(OSError):
+            return _free_bytes(settings["dir"]) // MIB
+        return -1
+
     def _damage(self, info: Info, settings: disk.Settings) -> str:
         """Return the kind of damage to the append-only files; empty if none is found."""
         if not is_appending(info) or int(info["aof_rewrite_in_progress"]):

@@ -5,11 +5,11 @@ import pytest
 from redis_ha.guard.backoff import SyncBackoff
 
 
-def attempts(backoff, *, starts_sync=True):
-    """Return how many of 600 attempts, one a second, are allowed."""
+def attempts(backoff, *, syncs_each=1, seconds=600):
+    """Try once a second, and return how many attempts are allowed."""
     count = 0
-    for now_s in range(600):
-        count += backoff.allows("first", count * starts_sync, 0, now_s)
+    for now_s in range(seconds):
+        count += backoff.allows("first", count * syncs_each, 0, now_s)
     return count
 
 
@@ -17,8 +17,12 @@ def test_failing_syncs_slow_down_to_one_a_minute():
     assert attempts(SyncBackoff()) == 16
 
 
+def test_each_failed_sync_of_an_attempt_lengthens_the_pause():
+    assert [attempts(SyncBackoff(), syncs_each=count, seconds=30) for count in (1, 3)] == [6, 3]
+
+
 def test_failed_handshake_is_repeated_at_once():
-    assert attempts(SyncBackoff(), starts_sync=False) == 600
+    assert attempts(SyncBackoff(), syncs_each=0) == 600
 
 
 @pytest.mark.parametrize(

@@ -36,11 +36,11 @@ class Directory:
         self.incr.write_bytes(b"*" * 100)
         (folder / "a.1.base.rdb").write_bytes(b"R" * 90 + bytes(10))
         self.settings = {"dir": str(path), "appenddirname": "files", "appendfilename": "a"}
-        self.settings["dbfilename"], self._storage = "dump.rdb", Storage()
+        self.settings["dbfilename"], self.storage = "dump.rdb", Storage()
         self.check()
 
     def check(self, **info):
-        return self._storage.check(INFO | info, self.settings)
+        return self.storage.check(INFO | info, self.settings)
 
     def damage(self, **info):
         self.check(**info)
@@ -159,6 +159,12 @@ def test_free_space_includes_a_running_rewrite_and_no_abandoned_file(directory, 
     assert (report.free_mib, report.dump_mib) == (12, 3)
     directory.settings["repl-diskless-load"] = "swapdb"
     assert directory.check().dump_mib == -1
+
+
+def test_full_disk_is_measured_before_the_report_shows_it(directory, monkeypatch):
+    monkeypatch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_bavail=0, f_frsize=MIB))
+    assert directory.check().free_mib > 0
+    assert directory.storage.free_mib_now(directory.settings) == 0
 
 
 LARGE = {"used_memory_dataset": 100 * MIB, "aof_current_size": 150 * MIB, "aof_rewrites": 3}

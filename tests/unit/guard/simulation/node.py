@@ -118,7 +118,7 @@ class Program(Process):
     """A process of `redis-guard`. It is the `System` of the code that runs in it."""
 
     history = NO_HISTORY
-    storage = SimpleNamespace(check=lambda *_: StorageReport())
+    storage = SimpleNamespace(check=lambda *_: StorageReport(), free_mib_now=lambda _: -1)
     sleep = staticmethod(sleep)
 
     def __init__(self, node):

@@ -165,6 +165,9 @@ class System:
     def free_percent(self, settings):
         return -1
 
+    def free_mib_now(self, settings):
+        return -1
+
     def check(self, info, settings):
         return StorageReport()
 
