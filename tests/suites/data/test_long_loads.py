@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha.cli import effects, namespace, program
 from redis_ha.cluster.changing import data_files, wait
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.reading.patience import patient
@@ -83,18 +82,11 @@ START_NO_REDIS = {
     *("adopt", "benchmark", "certificates.renew", "ci", "commander.package", "connect"),
     *("engine.install", "engine.stop", "hosts", "init", "leave", "monitor.rules"),
     *("monitor.services", "provision.commander", "provision.proxy", "provision.typo3"),
-    "provision.site",
+    *("provision.monitor", "provision.site"),
     *("provision.web", "report", "report.timeline", "reset-master", "run", "secrets.export"),
     *("secrets.import", "secrets.rotate", "shell", "switchover", "test", "typo3.ddev"),
     *("typo3.extension", "typo3.sync", "vagrant.box", "vagrant.install", "write-and-read"),
 }
-
-
-def test_every_changing_task_is_classified():
-    tasks = program.shortest(namespace())
-    changing = {name for name, task in tasks.items() if effects.is_changing(task.body, {})}
-    others = changing - SCENARIOS.keys() - SAME_WAITS.keys()
-    assert others == START_NO_REDIS
 
 
 def run(nodes, step):

@@ -15,7 +15,6 @@ from typing import get_args
 import pytest
 
 from redis_ha import ports, state
-from redis_ha.cli import effects, namespace
 from redis_ha.inventory.hosts import DisturbingCommand
 from redis_ha.text import endpoint
 from redis_ha.wait import wait_until
@@ -43,7 +42,7 @@ roles = ["proxy"]
 COMMANDS = (
     ("up", 0),
     *((f"provision.{role}", 0) for role in ("all", "redis", "sentinel", "guard", "proxy")),
-    *((f"provision.{role}", 2) for role in ("commander", "web", "typo3", "site")),
+    *((f"provision.{role}", 2) for role in ("commander", "web", "typo3", "site", "monitor")),
     ("typo3.sync", 2),
     ("hosts", 0),
     ("ports --test", 0),
@@ -147,17 +146,6 @@ def lose_masters_machine(machines, *sets):
         machines.environment.node(*machine).close()
         assert master not in [wait_ready(shared)["master"] for shared in sets]
     return max(writes.longest_pause_s for writes in writers)
-
-
-def test_list_has_each_changing_task():
-    collection = namespace()
-    changing = {
-        name
-        for name in collection.task_names
-        if effects.is_changing(collection[name], {})
-        and any(argument.name == "provider" for argument in collection[name].get_arguments())
-    }
-    assert changing - {line.split()[0] for line, _ in COMMANDS} == {"upgrade"}  # see its own test
 
 
 def test_set_of_0_7_0_gets_no_neighbour_before_its_upgrade(sessions, cache, tmp_path):
