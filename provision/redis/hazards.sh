@@ -40,6 +40,8 @@ main() {
 	moved "$1" "$4"
 	pid=$(main_pid "$2")
 	[ "${pid:-0}" -gt 0 ] || return 0
+	# The guard of 0.2 is a shell script, which needs none of these folders
+	if grep -qsF /guard.sh "$ROOT/proc/$pid/cmdline"; then return 0; fi
 	# Only the first folder is reported, because the others may have the same cause
 	for folder in "${@:4}"; do
 		real=$(realpath -m "$folder") # an absolute link would lead out of the sandbox

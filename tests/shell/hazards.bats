@@ -31,6 +31,15 @@ hazards() { bash "$BATS_TEST_DIRNAME/../../provision/redis/hazards.sh" redis gua
 	[ "$(hazards)" = "denied /data" ]
 }
 
+@test "the guard of 0.2 needs no writable folder" {
+	stub setpriv 'echo "$5"'
+	mkdir -p "$HAZARDS_ROOT/proc/7"
+	printf '%s\0' bash /usr/local/lib/redis-ha/guard.sh >"$HAZARDS_ROOT/proc/7/cmdline"
+	[ -z "$(hazards)" ]
+	printf '%s\0' python3 /usr/local/lib/redis-ha/redis-guard >"$HAZARDS_ROOT/proc/7/cmdline"
+	[ "$(hazards)" = "denied /data" ]
+}
+
 @test "a folder that has lost its link is reported, and a deleted one is not" {
 	cd "$HAZARDS_ROOT"
 	mkdir -p proc/7 disk
