@@ -243,7 +243,8 @@ def is_application(client: dict[str, str]) -> bool:
 
 
 def _is_logging_in(client: dict[str, str]) -> bool:
-    return client["age"] == "0" and client.get("cmd") in LOGIN
+    # Redis subtracts whole seconds, so a connection of a few milliseconds can have the age 1.
+    return int(client["age"]) <= 1 and client.get("cmd") in LOGIN
 
 
 def has_child(info: Mapping[str, object]) -> bool:

@@ -160,7 +160,8 @@ def test_connections_of_applications_are_closed_and_those_of_guards_stay(bench):
         ("name= age=5 flags=M cmd=set", False),
         ("name= age=5 flags=S cmd=replconf", False),
         ("name= age=0 flags=N cmd=auth", False),
-        ("name= age=5 flags=N cmd=auth", True),
+        ("name= age=1 flags=N cmd=auth", False),
+        ("name= age=2 flags=N cmd=auth", True),
         ("name= age=0 flags=N cmd=set", True),
     ],
 )
