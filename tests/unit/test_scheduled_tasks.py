@@ -3,9 +3,7 @@
 import tasks
 from redis_ha.cli import namespace, program
 from redis_ha.cli.effects import is_changing
-from tests.suites.data import test_long_loads as long_loads
-from tests.suites.production import test_bad_night as bad_night
-from tests.suites.production import test_several_sets as several_sets
+from tests.suites.support import bad_night, long_loads, neighbours
 
 
 def test_long_loads_classifies_each_changing_task():
@@ -30,5 +28,5 @@ def test_several_sets_lists_each_changing_task():
         if is_changing(collection[name], {})
         and any(argument.name == "provider" for argument in collection[name].get_arguments())
     }
-    listed = {line.split()[0] for line, _ in several_sets.COMMANDS}
+    listed = {line.split()[0] for line, _ in neighbours.COMMANDS}
     assert changing - listed == {"upgrade"}  # it has a test of its own

@@ -14,44 +14,21 @@ import pytest
 
 from redis_ha.nodes import audit, write_file
 from redis_ha.wait import now_s, poll, wait_until
-from tests.suites.support.bad_night import ENDS_S, Line, Night, intervene, root_commands
-from tests.suites.support.machines import NAME, machines, repack
+from tests.suites.support.bad_night import (
+    CONFIRM,
+    ENDS_S,
+    TASKS,
+    Line,
+    Night,
+    intervene,
+    root_commands,
+)
+from tests.suites.support.machines import machines, repack
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
 FAULTS = ("close", "silence", "freeze")
-CONFIRM = f"--confirm {NAME}"
-TASKS = {  # the arguments, and roughly the number of steps
-    "up": ("", 250),
-    "provision.all": ("", 500),
-    "restart": ("--rolling", 300),
-    "restore": (CONFIRM, 200),
-    "certificates.renew": ("", 120),
-    "switchover": ("", 40),
-    "secrets.rotate": ("--only operator", 400),
-    "down": (CONFIRM, 60),
-    "maintenance": ("redis3 on", 40),
-    "upgrade": ("", 200),
-    "heal": ("", 80),
-    "backup": ("--to {folder}", 30),
-    "reset-master": ("", 30),
-    "provision.redis": ("", 120),
-    "provision.sentinel": ("", 80),
-    "provision.guard": ("", 40),
-    "failover": (f"--load 0.1 {CONFIRM}", 100),
-    "hosts": ("", 8),
-    "write-and-read": (CONFIRM, 30),
-    "secrets.recover": ("", 150),
-}
-LEFT_OUT = {
-    "they change only this machine": "init test ci monitor report engine vagrant commander "
-    "secrets.export secrets.import",
-    "they run the user's commands, or only a load": "connect shell run benchmark",
-    "it repeats `failover`": "drill",
-    "they need other nodes": "adopt leave typo3 provision.commander provision.proxy provision.web "
-    "provision.monitor provision.site provision.typo3",
-}
 AFTERWARDS = {"down": "up", "maintenance": "maintenance redis3 off"}
 WITH_REAL_TIMERS = [*TASKS][:6]
 

@@ -14,13 +14,44 @@ from redis_ha.nodes import LOOPBACK, audit
 from redis_ha.providers import ssh_keys
 from redis_ha.wait import poll, wait_until
 from tests.contract.inv import COMMAND, environment
-from tests.suites.support.machines import JUMP, USER, container, docker, freeze
+from tests.suites.support.machines import JUMP, NAME, USER, container, docker, freeze
 from tests.suites.support.team import Application, succeeded
 
 SHORT_TIMERS = (sys.executable, "-m", "tests.suites.support.short_timers")
 ALLOW = '["failover", "restart", "restore", "down", "write-and-read"]'
 TABLES = '[access]\ntls = true\n[redis]\ndatabases = {}\nmaxmemory = "{}mb"\n'
 ENDS_S = 180
+CONFIRM = f"--confirm {NAME}"
+TASKS = {  # the arguments, and roughly the number of steps
+    "up": ("", 250),
+    "provision.all": ("", 500),
+    "restart": ("--rolling", 300),
+    "restore": (CONFIRM, 200),
+    "certificates.renew": ("", 120),
+    "switchover": ("", 40),
+    "secrets.rotate": ("--only operator", 400),
+    "down": (CONFIRM, 60),
+    "maintenance": ("redis3 on", 40),
+    "upgrade": ("", 200),
+    "heal": ("", 80),
+    "backup": ("--to {folder}", 30),
+    "reset-master": ("", 30),
+    "provision.redis": ("", 120),
+    "provision.sentinel": ("", 80),
+    "provision.guard": ("", 40),
+    "failover": (f"--load 0.1 {CONFIRM}", 100),
+    "hosts": ("", 8),
+    "write-and-read": (CONFIRM, 30),
+    "secrets.recover": ("", 150),
+}
+LEFT_OUT = {
+    "they change only this machine": "init test ci monitor report engine vagrant commander "
+    "secrets.export secrets.import",
+    "they run the user's commands, or only a load": "connect shell run benchmark",
+    "it repeats `failover`": "drill",
+    "they need other nodes": "adopt leave typo3 provision.commander provision.proxy provision.web "
+    "provision.monitor provision.site provision.typo3",
+}
 
 
 class Line:

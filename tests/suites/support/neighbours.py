@@ -29,6 +29,44 @@ nodes = [
     {{ name = "redis3", sentinels = [2{port}] }},
 ]
 """
+COMMANDS = (
+    ("up", 0),
+    *((f"provision.{role}", 0) for role in ("all", "redis", "sentinel", "guard", "proxy")),
+    *((f"provision.{role}", 2) for role in ("commander", "web", "typo3", "site", "monitor")),
+    ("typo3.sync", 2),
+    ("hosts", 0),
+    ("ports --test", 0),
+    ("connect", 0),
+    ("run -- true", 0),
+    ("shell redis1", 0),
+    ("switchover", 0),
+    ("reset-master", 0),
+    ("maintenance all on", 0),
+    ("maintenance all off", 0),
+    ("restart --rolling", 0),
+    ("restart --confirm {name}", 0),
+    ("failover --load 0.05 --confirm {name}", 0),
+    ("drill --faults host,partition --rounds 1 --load 0.05 --confirm {name}", 0),
+    ("heal", 0),
+    ("write-and-read --confirm {name}", 0),
+    ("benchmark --confirm {name}", 0),
+    ("backup --to {folder}", 0),
+    ("restore {backup} --confirm {name}", 0),
+    ("secrets.rotate --only replica", 0),
+    ("secrets.export {folder}/state.age --recipient {recipient}", 0),
+    ("secrets.import {folder}/state.age --key {key}", 0),
+    ("secrets.recover", 0),
+    ("certificates.renew --ca --yes", 0),
+    ("monitor.services --to {folder}", 0),
+    ("monitor.serve --once", 0),
+    ("diff", 0),
+    ("down --confirm {name}", 0),
+    ("up --yes", 0),
+    ("down --purge-data --confirm {name}", 0),
+    ("up --from {backup}", 0),
+    ("leave --yes --open-ports", 0),
+)
+"""Command lines in their order, with the exit status."""
 
 
 @dataclass
