@@ -227,9 +227,11 @@ def shell(machines: Machines, command: str, name: str = "server3") -> str:
 
 
 def reboot(machines: Machines, *names: str) -> None:
-    """Shut machines down and start them again."""
+    """Shut machines down, and start them when all are off. `docker restart` would take turns."""
     nodes = [*map(machines.environment.node, names)]
-    assert docker("restart", *(container(machines.environment, node) for node in nodes))
+    containers = [container(machines.environment, node) for node in nodes]
+    assert docker("stop", *containers)
+    assert docker("start", *containers)
     for node in nodes:
         node.close()
 
