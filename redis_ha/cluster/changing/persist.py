@@ -9,6 +9,7 @@ half a transaction. The gate calls `persist` before every planned stop.
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 import redis
 
@@ -18,9 +19,9 @@ from redis_ha.cluster.reading.client import (
     Server,
     ignoring_refusal,
     is_refusal,
-    redis_client,
     send,
     server_connection,
+    with_reconnects,
 )
 from redis_ha.cluster.reading.config_file import Key
 from redis_ha.cluster.state import Snapshot
@@ -139,8 +140,8 @@ def save_role(environment: Environment, saved: Mapping[str, SavedSettings]) -> N
 
     def save(node: Node) -> None:
         settings = saved[node.name]
-        with redis_client(environment, node) as client:
-            rewrite_config(client, settings.differing, node)
+        rewrite = partial(rewrite_config, differing=settings.differing, node=node)
+        with_reconnects(environment, node, rewrite)
         restore_unread_lines(node, _config_path(node), settings.file)
 
     # A file may have been deleted with its folder. `up` then writes a new one.

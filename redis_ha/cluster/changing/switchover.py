@@ -90,8 +90,6 @@ PAUSE_S = 8.0
 """The longest pause of writes after the request for a failover. Redis ends it by itself."""
 CATCH_UP_S = 2.0
 PROMOTED_S = 4.0
-ATTEMPTS = 3
-"""The attempts to send REPLICAOF to a node while Sentinel closes connections."""
 MOMENT_MS = (700, 750)
 """The best age of a Sentinel's last INFO from the replica for a request. During a failover it sends
 INFO every second, and needs three ticks of up to 100 ms: start, choice of the replica, command."""
@@ -472,22 +470,15 @@ def _replicate_from(environment: Environment, before: Snapshot, new: RedisState)
 
 
 def _make_replica(environment: Environment, state: RedisState, master: RedisState) -> None:
-    """Release a server and send REPLICAOF. Its guard would first wait for the Sentinels.
+    """Release a server and send REPLICAOF. Its guard would first wait for the Sentinels."""
 
-    Retry, because Sentinel does the same and closes every connection.
-    """
-    for attempts_left in reversed(range(ATTEMPTS)):
-        try:
-            with _connected(environment, state) as client:
-                pipeline = client.pipeline()
-                send(pipeline, "CONFIG", "SET", *state.login)
-                send(pipeline, "REPLICAOF", master.address, str(master.port))
-                pipeline.execute()
-        except Unreachable:
-            if not attempts_left:
-                raise
-        else:
-            return
+    def follow(client: redis.Redis) -> None:
+        pipeline = client.pipeline()
+        send(pipeline, "CONFIG", "SET", *state.login)
+        send(pipeline, "REPLICAOF", master.address, str(master.port))
+        pipeline.execute()
+
+    cluster_client.with_reconnects(environment, environment.node(state.name), follow)
 
 
 def _connected(environment: Environment, state: RedisState) -> AbstractContextManager[redis.Redis]:

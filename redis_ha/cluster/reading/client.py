@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 import redis
 from redis.backoff import NoBackoff
@@ -36,6 +36,8 @@ from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.text import bracketed, endpoint
+
+Reply = TypeVar("Reply")
 
 TLS = "TLS"
 """The stand-in reply for a server that accepts only TLS."""
@@ -192,6 +194,7 @@ PATIENT_S = 4.0
 """The time limit for a server that is known to run, but may be behind a slow link."""
 HANDSHAKE = 2
 """A new connection with TLS may take this many times as long, if the limit is below `PATIENT_S`."""
+RECONNECTS = 2
 CHUNK = 1000
 """The number of keys in one command: a server does nothing else during a command."""
 OWN_NAME = "redis-ha"
@@ -502,6 +505,20 @@ def redis_client(
     return server_connection(environment, server, name=name, database=database)
 
 
+def with_reconnects(
+    environment: Environment, node: Node, commands: Callable[[redis.Redis], Reply]
+) -> Reply:
+    """Send commands that are safe to repeat to the Redis of a node; errors as for `connection`.
+
+    After a change of master, Sentinels and guards close the connections to a server.
+    """
+    for _ in range(RECONNECTS):
+        with suppress(Unreachable), redis_client(environment, node) as client:
+            return commands(client)
+    with redis_client(environment, node) as client:
+        return commands(client)
+
+
 def sentinel_connection(
     environment: Environment, node: Node, port: int
 ) -> AbstractContextManager[redis.Redis]:
@@ -595,10 +612,13 @@ def disconnect_clients(environment: Environment, node: Node) -> int:
     Raises:
         Unreachable: it does not answer.
     """
-    with redis_client(environment, node) as client:
+
+    def disconnect(client: redis.Redis) -> int:
         ids = [entry["id"] for entry in client.client_list() if is_client(entry)]
         # CLIENT KILL returns 0 for a connection that has closed in the meantime.
         return sum(bool(send(client, "CLIENT", "KILL", "ID", id_)) for id_ in ids)
+
+    return with_reconnects(environment, node, disconnect)
 
 
 def client_address(entry: Mapping[str, str]) -> str:

@@ -3,9 +3,11 @@
 from dataclasses import replace
 
 import pytest
+import redis
 
 from redis_ha.cluster.changing import switchover
 from redis_ha.cluster.reading import query
+from redis_ha.cluster.reading.client import OWN_NAME
 from redis_ha.cluster.reading.patience import patient
 from redis_ha.errors import CheckFailed
 from tests.unit.procedures.fake.world import Refused
@@ -83,6 +85,24 @@ def test_replicaof_is_repeated_after_a_closed_connection(plain, cuts):
         return execute(client, words)
 
     old.execute = close_at_transaction
+    switchover.switch_over(plain.environment)
+    assert (remaining, plain.master.machine.name, plain.problems()) == ([0], "redis2", [])
+
+
+@pytest.mark.parametrize("command", ["CONFIG REWRITE", "CLIENT LIST"])
+def test_last_steps_are_repeated_after_a_closed_connection(plain, command):
+    old, remaining = plain.master, [2]
+    execute = old.execute
+
+    def close_as_replica(client, words):
+        is_own = client.name == OWN_NAME
+        if " ".join(words[:2]) == command and is_own and plain.master is not old and remaining[0]:
+            remaining[0] -= 1
+            client.close()
+            raise redis.ConnectionError("Connection closed by server.")
+        return execute(client, words)
+
+    old.execute = close_as_replica
     switchover.switch_over(plain.environment)
     assert (remaining, plain.master.machine.name, plain.problems()) == ([0], "redis2", [])
 
