@@ -1,6 +1,8 @@
 """Any command line is parsed, or refused in one line with status 2."""
 
 import io
+import logging
+import re
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 
@@ -8,6 +10,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from redis_ha import debug
 from redis_ha.cli import namespace, options, program
 from redis_ha.cli.parser import GLOBAL_OPTIONS
 from redis_ha.cli.program import CommandLine
@@ -23,6 +26,8 @@ WORDS = st.one_of(
     st.sampled_from(["", "0", "-1", "3", "nan", "inf", "1e99", "²", "9" * 5000, "../x.toml"]),
     st.text(max_size=8),  # also characters that the terminal cannot print
 )
+LOG_LINE = re.compile(r"^\d\d:\d\d:\d\d\.\d{3} debug\.log_causes: .*\n", re.MULTILINE)
+"""With `--debug`, the causes of an error come before its message."""
 
 
 @dataclass(frozen=True)
@@ -52,7 +57,9 @@ def read(words: list[str]) -> ParseResult:
             Parsed(name="redis-ha", binary="inv", version="1").run(["inv", *words])
         except SystemExit as exit_:
             status = int(exit_.code or 0)
-    return ParseResult(status, out.getvalue(), err.getvalue())
+    message = LOG_LINE.sub("", err.getvalue()) if debug.is_on() else err.getvalue()
+    logging.root.setLevel(logging.WARNING)  # `--debug` would last for the next line
+    return ParseResult(status, out.getvalue(), message)
 
 
 @pytest.mark.slow
@@ -60,6 +67,7 @@ def read(words: list[str]) -> ParseResult:
 @example(["failover", "--rounds", "nan"])
 @example(["status", "\x1b[31m\nredis-ha: healthy"])
 @example(["help", "\udcff"])
+@example(["--debug", "--account"])
 @example(["--complete", "--", "inv", "failover", "--load", ""])
 def test_any_line_is_parsed_or_refused_in_one_line(words: list[str]) -> None:
     result = read(words)
