@@ -81,6 +81,22 @@ def test_guard_that_ends_releases_only_a_part_of_the_set(bench, number, fault, i
     assert node.redis.is_held is not is_released
 
 
+def test_guard_that_ends_while_its_master_is_replaced_keeps_the_replica_held(bench):
+    """The old master still confirms writes with this replica, and the promoted one lacks them."""
+    master, *replicas = bench.nodes
+    faults.force_failover(master)
+    bench.run_until(lambda: any(node.redis.is_master for node in replicas))
+    (node,) = (node for node in replicas if not node.redis.is_master)
+
+    def end(parts):
+        Guard(node.config, parts.system).end()
+        return parts.own.read()
+
+    server = bench.in_place_of_guard(node, end)
+    assert (server.is_linked, server.follows) == (True, master.address)
+    assert node.redis.is_held
+
+
 def lose_replicas(node):
     for other in node.world.nodes[1:]:
         faults.hang_guard(other)
