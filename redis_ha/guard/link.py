@@ -24,6 +24,11 @@ class LinkWatch:
         self._behind_s = 0.0
         self._transit_s = TRANSIT_S
 
+    @property
+    def is_behind(self) -> bool:
+        """True if the master has data for the replica, and none have arrived since."""
+        return self._behind_since_s is not None
+
     def observe(self, own: ServerView, now_s: float) -> None:
         """Start over if a byte has arrived, or the link has changed."""
         position = own.run_id, own.follows, own.is_linked, own.received

@@ -3,6 +3,7 @@
 import pytest
 
 from redis_ha.guard import link
+from redis_ha.guard.loop import IDLE_S
 from redis_ha.guard.view import ServerView, View
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.sentinel import RECONNECT_S
@@ -101,3 +102,16 @@ def test_writes_do_not_wait_for_the_backoff_of_tcp(start, outage_s):
     bench.run(outage_s)
     faults.mend_network(bench.nodes[0])
     assert bench.pause_s() < 3
+
+
+@pytest.mark.slow
+def test_guard_looks_more_often_while_data_are_due(start):
+    """The interval of a healthy replica would delay the new link beyond the promised time."""
+    bench = start()
+    replica = bench.nodes[1]
+    faults.forget_connections(replica)
+    bench.run(4)
+    start_s = bench.clock.now
+    bench.run(1)
+    reads = [packet for packet in bench.sent(replica, "^INFO") if packet.server is replica.redis]
+    assert sum(packet.at_s > start_s for packet in reads) > 1.5 / IDLE_S
