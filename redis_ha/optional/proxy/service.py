@@ -20,7 +20,7 @@ from redis_ha.optional.proxy.role import CONFIG, NAME, STATUS, Proxy
 from redis_ha.places import CMD
 from redis_ha.proc import LATE
 from redis_ha.text import endpoint
-from redis_ha.wait import now_s, wait_until
+from redis_ha.wait import now_s, poll, wait_until
 
 MARGIN = 1.5
 """Connections are held this many times the slowest predicted recovery: a disk may be busy, or a
@@ -30,6 +30,8 @@ MAX_HOLD_S = 15.0
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
 """The timeout for the status page on a busy machine."""
+SHORT_OUTAGE_S = 2
+"""A proxy that reaches the master again within this time has no problem."""
 READY_S = 60
 """The time for the first checks of a proxy on a busy machine."""
 HOLD = ("hold", "hold_2")
@@ -97,7 +99,11 @@ def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHea
     """Return the state of a node's proxy, and the problem if it does not forward to the master."""
     address = detail(environment, node)
     try:
-        status = read_status(environment, node)
+        status = poll(
+            lambda: read_status(environment, node),
+            accept=lambda status: not _is_cut_off(status, snapshot),
+            timeout_s=SHORT_OUTAGE_S,
+        )
     except RedisHaError as error:
         return ProcessHealth(address, f"{node.name}: the state of the proxy is unknown: {error}")
     reason = problem(status, snapshot, environment.topology)
@@ -112,7 +118,7 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
             f"`{CMD} provision.proxy` reloads it, or reports why that fails"
         )
     master = snapshot.named_master()
-    if status.master is None:
+    if status.master is None or _is_cut_off(status, snapshot):
         reason = _connection_problem(status, snapshot, topology) or _vote_problem(status, topology)
         return f"the proxy has no master: {reason}"
     if status.master != master:
@@ -121,6 +127,12 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
             f"{master or 'no master'}"
         )
     return None
+
+
+def _is_cut_off(status: ProxyStatus, snapshot: Snapshot) -> bool:
+    """Return True if the proxy still waits for a working master to which it cannot connect."""
+    is_working = status.master == snapshot.master == snapshot.named_master()
+    return status.is_late and status.master in status.unreachable and is_working
 
 
 def _connection_problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str | None:

@@ -173,6 +173,28 @@ def test_master_that_only_the_proxy_cannot_reach_is_reported_with_a_fix() -> Non
     )
 
 
+CUT_OFF = replace(GOOD, is_late=True, unreachable=frozenset({"redis1"}))
+
+
+@pytest.mark.parametrize(
+    ("statuses", "is_problem"),
+    [
+        pytest.param([CUT_OFF], True, id="lasting outage"),
+        pytest.param([CUT_OFF, ISOLATED], True, id="the proxy gives up"),
+        pytest.param([CUT_OFF, GOOD], False, id="short outage"),
+        pytest.param([replace(GOOD, is_late=True)], False, id="slow command"),
+    ],
+)
+def test_late_master_is_a_problem_only_if_the_proxy_stays_cut_off(
+    statuses, is_problem, tmp_path, monkeypatch
+):
+    local, replies = folders(tmp_path), iter(statuses)
+    monkeypatch.setattr(proxy_service, "SHORT_OUTAGE_S", 0.2)
+    monkeypatch.setattr(proxy_service, "read_status", lambda *_: next(replies, statuses[-1]))
+    problem = proxy_service.tell(local, local.node("web1"), snapshot()).problem
+    assert "it cannot connect to redis1" in problem if is_problem else problem is None
+
+
 def test_no_switchover_is_suggested_if_the_proxy_reaches_no_replica() -> None:
     problem = proxy_service.problem(
         replace(ISOLATED, unreachable=frozenset(NAMES)), snapshot(), DEFAULT
