@@ -1,14 +1,12 @@
 #!/usr/bin/env bash
 # Ask a Redis or a Sentinel from its own node whether it reacts. This needs no password.
-# usage: ping.sh ADDRESS PORT
+# usage: ping.sh ADDRESS PORT SECONDS
 # It prints one word:
 #   plain    it replied, perhaps with an error
 #   tls      it closed the connection, as a TLS port does
 #   refused  nothing listens on that port
 #   silent   it did not react in time
 set -euo pipefail
-
-TIMEOUT_S=2
 
 ask() {
 	local reply=
@@ -26,7 +24,7 @@ main() {
 	local status=0
 	export -f ask
 	# The connection itself blocks if the server's backlog is full
-	timeout "$TIMEOUT_S" bash -c 'ask "$@"' ask "$1" "$2" </dev/null 2>/dev/null || status=$?
+	timeout "$3" bash -c 'ask "$@"' ask "$1" "$2" </dev/null 2>/dev/null || status=$?
 	[ "$status" = 124 ] || return "$status"
 	echo silent
 }

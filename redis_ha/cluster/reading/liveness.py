@@ -10,6 +10,8 @@ from redis_ha.places import CMD, PROJECT
 
 SCRIPT = "provision/redis/ping.sh"
 SCRIPT_S = 60
+PING_S, QUICK_PING_S = 2, 0.3
+"""The time for a reply on a server's own node: before a decision, and for a message."""
 RESTARTS_HUNG = f"`{CMD} restart --rolling` restarts hung servers first"
 
 
@@ -33,7 +35,7 @@ def examine(environment: Environment, server: Server) -> Liveness:
     try:
         if is_stopped(server.node, server.port):
             return Liveness.STOPPED
-        reaction = _ping_from_own_node(server)
+        reaction = _ping_from_own_node(server, PING_S)
     except Unreachable:
         return Liveness.UNREACHABLE
     if reaction == "silent":
@@ -45,12 +47,13 @@ def examine(environment: Environment, server: Server) -> Liveness:
 
 
 def is_silent(server: Server) -> bool:
-    """Return True if a server does not react even to a connection from its own node."""
-    return _ping_from_own_node(server) == "silent"
+    """Return True if a server that has long been silent does not react on its own node either."""
+    return _ping_from_own_node(server, QUICK_PING_S) == "silent"
 
 
-def _ping_from_own_node(server: Server) -> str:
+def _ping_from_own_node(server: Server, timeout_s: float) -> str:
     """Run the script from standard input, which also works if the node's disk is full."""
     node, script = server.node, (PROJECT / SCRIPT).read_text(encoding="utf-8")
-    result = node.feed(script, "bash", "-s", node.address, str(server.port), timeout_s=SCRIPT_S)
+    arguments = node.address, str(server.port), str(timeout_s)
+    result = node.feed(script, "bash", "-s", *arguments, timeout_s=SCRIPT_S)
     return result.checked(node.name).stdout.strip()

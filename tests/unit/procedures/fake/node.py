@@ -102,7 +102,7 @@ class FakeNode(Node):
             case ["env", _, "ip", *_]:
                 peers = command.stdin.split()[2::3]
                 return [f"{peer} dev eth0 src {self.machine.source} uid 0" for peer in peers]
-            case ["bash", "-s", address, port]:  # ping.sh
+            case ["bash", "-s", address, port, _]:  # ping.sh
                 if not (server := self.machine.world.server_at(address, port)):
                     return ["refused"]
                 return ["silent" if server.is_stalled else "tls" if server.has_tls else "plain"]
