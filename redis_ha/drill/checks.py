@@ -67,9 +67,12 @@ def availability(writes: Iterable[Operation], since_s: float) -> Availability:
     operations = list(writes)
     ends = sorted(op.ended_s - since_s for op in operations if op.acknowledged)
     gaps = [Gap(start, end) for start, end in pairwise(ends) if end > 0]
-    last_s = max((op.ended_s - since_s for op in operations), default=0.0)
-    if ends and last_s > ends[-1]:
-        gaps.append(Gap(ends[-1], last_s, open=True))
+    if ends:
+        # A request that others have long overtaken may outlast the load, but is no outage.
+        recent = [op for op in operations if op.invoked_s - since_s > ends[-1] - THRESHOLD_S]
+        last_s = max((op.ended_s - since_s for op in recent), default=ends[-1])
+        if last_s > ends[-1]:
+            gaps.append(Gap(ends[-1], last_s, open=True))
     waits = [op.ended_s - op.invoked_s for op in operations if op.ended_s > since_s]
     return Availability(
         tuple(gap for gap in gaps if gap.seconds > THRESHOLD_S),

@@ -51,6 +51,12 @@ def _rounded_gap(gap: Gap) -> Gap:
     return Gap(round(gap.from_s, 3), round(gap.to_s, 3), gap.open)
 
 
+@pytest.mark.parametrize(("took_s", "resumed_s"), [(10.5, 0.0), (9.8, None)])
+def test_request_that_outlasts_the_load_is_no_outage_if_others_overtook_it(took_s, resumed_s):
+    straggler = operation(20.0, took_s=took_s, outcome=Outcome.FAILED)
+    assert availability([*STEADY, straggler], since_s=10.0).resumed_s == resumed_s
+
+
 def test_longest_gap_includes_gaps_below_threshold() -> None:
     result = availability([*STEADY, operation(10.7, took_s=0.39)], since_s=10.0)
     assert result.longest_gap_s == pytest.approx(0.4)
