@@ -297,14 +297,16 @@ def _servers_up(rows: Rows, name: str) -> list[str]:
 
 
 def _unreachable(rows: Rows, *prefixes: str) -> frozenset[str]:
-    """Return the servers to which a check of these backends could not connect (`L4…`).
+    """Return the servers to which the slowest check of these backends could not connect (`L4…`).
 
-    `* ` marks the result of a check that runs again.
+    A long round trip is enough to fail the quick one. `* ` marks the result of a check that runs
+    again.
     """
     return frozenset(
         _node_of(server)
         for (backend, server), row in rows.items()
         if backend.startswith(prefixes)
+        and (backend, server + SLOW_SUFFIX) not in rows
         and row.get("check_status", "").lstrip("* ").startswith("L4")
     )
 

@@ -225,6 +225,20 @@ def test_status_page_has_the_unreachable_servers() -> None:
     assert status.unreachable_sentinels == 1
 
 
+@pytest.mark.parametrize(("slow_check", "unreachable"), [("L7OK", set()), ("L4TOUT", {"redis1"})])
+def test_a_long_round_trip_makes_no_server_unreachable(slow_check, unreachable) -> None:
+    header, *rows = [*page({})][2:]
+    lines = [f"{header}check_status,", *(f"{row}L7RSP," for row in rows)]
+    for backend in ("master_redis1", "sentinel_redis1"):
+        lines += [
+            f"{backend},redis1,0,DOWN,9,L4TOUT,",
+            f"{backend},redis1_slow,0,UP,9,{slow_check},",
+        ]
+    status = proxy_service.parse_status(lines)
+    assert status.unreachable == unreachable
+    assert status.unreachable_sentinels == len(unreachable)
+
+
 @pytest.mark.parametrize(
     ("log", "reason"),
     [
