@@ -10,7 +10,7 @@ from redis_ha.places import CMD, PROJECT
 
 SCRIPT = "provision/redis/ping.sh"
 SCRIPT_S = 60
-PING_S, QUICK_PING_S = 2, 0.3
+REPLY_S, QUICK_REPLY_S = 2, 0.3
 """The time for a reply on a server's own node: before a decision, and for a message."""
 RESTARTS_HUNG = f"`{CMD} restart --rolling` restarts hung servers first"
 
@@ -35,7 +35,7 @@ def examine(environment: Environment, server: Server) -> Liveness:
     try:
         if is_stopped(server.node, server.port):
             return Liveness.STOPPED
-        reaction = _ping_from_own_node(server, PING_S)
+        reaction = _ping_from_own_node(server, REPLY_S)
     except Unreachable:
         return Liveness.UNREACHABLE
     if reaction == "silent":
@@ -48,7 +48,7 @@ def examine(environment: Environment, server: Server) -> Liveness:
 
 def is_silent(server: Server) -> bool:
     """Return True if a server that has long been silent does not react on its own node either."""
-    return _ping_from_own_node(server, QUICK_PING_S) == "silent"
+    return _ping_from_own_node(server, QUICK_REPLY_S) == "silent"
 
 
 def _ping_from_own_node(server: Server, timeout_s: float) -> str:
