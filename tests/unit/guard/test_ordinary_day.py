@@ -104,6 +104,17 @@ def test_idle_replica_stays_although_most_sentinels_are_down(start_day, phase_s)
     assert len(day.sent(day.master, ordinary_day.DROP)) == 1
 
 
+@pytest.mark.parametrize("has_power", [True, False])
+def test_dropped_replica_is_a_disturbance_unless_its_machine_is_off(start_day, has_power):
+    day = start_day()
+    (faults.hang_machine if has_power else faults.cut_power)(day.nodes[2])
+    day.nodes[1].sentinel.kill()
+    day.run(5)
+    assert day.sent(day.master, ordinary_day.DROP)
+    assert not +day.world.errors
+    assert day.is_disturbed is has_power
+
+
 @pytest.mark.parametrize(("later_s", "stops"), [(0.3, False), (0.55, True)])
 def test_all_machines_pause_and_the_master_resumes_first(start_day, later_s, stops):
     day = start_day()

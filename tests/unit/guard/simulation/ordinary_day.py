@@ -61,8 +61,13 @@ class Day(Bench):
 
     @property
     def is_disturbed(self):
-        """Whether a client has had an error, or a guard has dropped a replica."""
-        return bool(+self.world.errors) or any(self.sent(node, DROP) for node in self.nodes)
+        """Whether a client has had an error, or a guard has dropped a replica.
+
+        The link to a machine without power is no loss.
+        """
+        drops = {packet.text for node in self.nodes for packet in self.sent(node, DROP)}
+        dead_links = {f"CLIENT KILL ID {node.address}" for node in self.nodes if not node.has_power}
+        return bool(+self.world.errors or drops - dead_links)
 
 
 def disturb(day, random):
