@@ -160,6 +160,10 @@ class Actions:
             self._handshake_s = HANDSHAKE_S
         else:
             self._handshake_s = min(2 * self._handshake_s, LONGEST_TIMEOUT_S)
+        # A full sync changes no data until it is loaded. The master's guard needs this tail to
+        # prove its term, and the sync may be over before the next tick reports it.
+        if self._own.read().is_copying:
+            self._own.publish(own.details._replace(state=JOINING))
 
     def _finish_first_mark(self, master: str, mark: Mark, attach_s: float) -> None:
         """Read the reply to the first mark, and write it again if the master was out of memory.

@@ -4,10 +4,11 @@ from contextlib import suppress
 
 import pytest
 
+from redis_ha.guard.actions import ATTACH_S
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
 from redis_ha.guard.rules import Action, Step
-from tests.unit.guard.simulation import faults
+from tests.unit.guard.simulation import faults, redis_server
 
 pytestmark = pytest.mark.slow
 
@@ -67,6 +68,21 @@ def test_mark_that_is_refused_for_another_reason_is_logged(bench):
     faults.fill_disk(master := bench.nodes[0])
     master.redis.changes += 1
     bench.run_until(lambda: bench.sent(master, "^retrying after an error: MISCONF"))
+
+
+@pytest.mark.parametrize("timing", range(8))
+def test_full_sync_that_outlasts_the_first_mark_raises_no_alarm(start, timing, monkeypatch):
+    monkeypatch.setattr(redis_server, "SMALL_COPY_S", ATTACH_S + 0.06)
+    bench = start(hands_over=True, timing=timing)
+    master, *replicas = bench.nodes
+    faults.rewrite_file(master)
+    master.redis.is_rewriting = True  # so its file does not show its tail
+    faults.fill_disk(master)
+    bench.run_until(lambda: any(replica.redis.is_master for replica in replicas))
+    master.redis.propagate()  # a hello message, after which the other replica needs a full sync
+    bench.run_until(lambda: master.redis.is_linked)
+    assert master.kept_files.writes
+    assert not master.kept_files.alarms
 
 
 def test_replica_lifts_no_limit_while_it_copies(start):
