@@ -6,7 +6,8 @@ D is `down-after-milliseconds`, and T the recovery of a restarted server. A run 
   without an alarm where the guard can decide.
 - Enough intact servers and a majority of Sentinels work, and no write is confirmed for
   `down-after-milliseconds` + 5 s. While a quorum of Sentinels is absent, `failover-timeout` is
-  added. While a node is away, a restarted server counts only after T.
+  added. While a node is away, a restarted server counts only after T. The time does not run
+  while most Sentinels may not yet replace their dead connections to any of these servers.
 - A master takes writes, and a Sentinel names a replica for `down-after-milliseconds` + 5 s,
   although a working guard reaches that Sentinel and enough replicas of the master.
 - With `sentinel.handover`, a master with a working guard acknowledges a write while its successor
@@ -26,7 +27,7 @@ from operator import or_
 from redis_ha.guard.disk import OLDER_DATA
 from tests.unit.guard.simulation import faults
 from tests.unit.guard.simulation.redis_server import LIMIT
-from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S
+from tests.unit.guard.simulation.sentinel import DOWN_AFTER_S, FAILOVER_TIMEOUT_S, RECONNECT_S
 from tests.unit.guard.simulation.world import Violation
 
 OUTAGE_S = DOWN_AFTER_S + 5
@@ -86,18 +87,25 @@ def could_take_writes(world):
         for node in world.sentinel_nodes
         if _answers(node) and not node.sentinel.is_in_tilt and not node.cut & {*present}
     ]
-    needed = setup.size - setup.min_replicas
+    majority, needed = len(world.sentinel_nodes) // 2 + 1, setup.size - setup.min_replicas
     if not setup.has_guarantee:
         needed = setup.size
     return (
         not world.is_idle
         and len(intact) >= needed
         and len(present) > setup.min_replicas
-        and len(sentinels) > len(world.sentinel_nodes) // 2
+        and any(_count_connected(sentinels, node) >= majority for node in intact)
         and any(node not in world.in_maintenance and node.name != setup.excluded for node in intact)
         and all(_is_ready(node, present) for node in present)
         and not any(node.cut and node.sentinel.is_alive for node in world.sentinel_nodes)
     )
+
+
+def _count_connected(sentinels, server):
+    """As Design says, a Sentinel keeps a dead connection until that is 15 s old."""
+    now = server.world.clock.now
+    routes = (node.sentinel.servers[server].route for node in sentinels)
+    return sum(not route.is_forgotten or now - route.opened_s > RECONNECT_S for route in routes)
 
 
 def awaits_absent_node(world):
