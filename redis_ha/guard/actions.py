@@ -162,7 +162,7 @@ class Actions:
             self._handshake_s = min(2 * self._handshake_s, LONGEST_TIMEOUT_S)
         # A full sync changes no data until it is loaded. The master's guard needs this tail to
         # prove its term, and the sync may be over before the next tick reports it.
-        if self._own.read().is_copying:
+        if self._own.info.get("master_sync_in_progress") == "1":
             self._own.publish(own.details._replace(state=JOINING))
 
     def _finish_first_mark(self, master: str, mark: Mark, attach_s: float) -> None:

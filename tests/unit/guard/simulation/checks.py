@@ -87,14 +87,14 @@ def could_take_writes(world):
         for node in world.sentinel_nodes
         if _answers(node) and not node.sentinel.is_in_tilt and not node.cut & {*present}
     ]
-    majority, needed = len(world.sentinel_nodes) // 2 + 1, setup.size - setup.min_replicas
+    needed = setup.size - setup.min_replicas
     if not setup.has_guarantee:
         needed = setup.size
     return (
         not world.is_idle
         and len(intact) >= needed
         and len(present) > setup.min_replicas
-        and any(_count_connected(sentinels, node) >= majority for node in intact)
+        and any(_count_connected(sentinels, node) >= setup.majority for node in intact)
         and any(node not in world.in_maintenance and node.name != setup.excluded for node in intact)
         and all(_is_ready(node, present) for node in present)
         and not any(node.cut and node.sentinel.is_alive for node in world.sentinel_nodes)
