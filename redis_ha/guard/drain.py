@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection
+from contextlib import closing
 
 from .config import Config
 from .connection import Connection
@@ -38,6 +39,8 @@ REPLIES_S = 0.08
 """How long the replies to the last writes get to pass the proxies, ahead of `CLOSE`."""
 RECEIPT_S = 0.3
 """How long a distant or busy proxy gets to confirm `CLOSE`, which it does by disconnecting."""
+RESUBSCRIBE_S = 1.0
+"""How long the proxies get to subscribe to the new master. With TLS, they try every 0.4 s."""
 POLL_S = 0.01
 
 
@@ -49,14 +52,10 @@ class Drain:
     """The proxies that listen to a master. Methods raise `OSError` if the master fails."""
 
     def __init__(self, config: Config, system: System, master: Connection) -> None:
-        self._channel, self._system, self._master = f"{CHANNEL}{config.address}", system, master
-        self._drain_ms = config.drain_ms
+        self._config, self._system, self._master = config, system, master
+        self._channel, self._drain_ms = f"{CHANNEL}{config.address}", config.drain_ms
         self._held_until_s: float | None = None
-
-    def listeners(self) -> list[str]:
-        """Return the IDs of the proxies' subscriptions."""
-        subscribers = self._clients("TYPE", "pubsub")
-        return [client["id"] for client in subscribers if client["name"] == LISTENER]
+        self._listener_count = 0
 
     def hold(self) -> None:
         """Have the proxies hold new connections, and wait for the requests in progress."""
@@ -78,7 +77,8 @@ class Drain:
         if self._held_until_s is None:
             return
         self._system.sleep(REPLIES_S)
-        listeners = self.listeners()
+        subscriptions = listeners(self._master)
+        self._listener_count = len(subscriptions)
         self.check_hold()
         remaining_s = paused_until_s - self._system.monotonic()
         if remaining_s < RECEIPT_S + REACTION_S:
@@ -86,8 +86,21 @@ class Drain:
         self._held_until_s = self._expiry_s(CLOSE_MS)
         pause = ("CLIENT", "PAUSE", int(remaining_s * 1000), "WRITE")
         self._master.batch(UNPAUSE, ("PUBLISH", self._channel, CLOSE), pause)
-        self._wait_until_gone(listeners, RECEIPT_S)
+        self._wait_until_gone(subscriptions, RECEIPT_S)
         self._system.sleep(REACTION_S)
+
+    def wait_for_listeners(self, new_master: str) -> None:
+        """Wait until the drained proxies listen to the new master, so that it can drain them too.
+
+        Its promotion has closed their subscriptions.
+        """
+        if not self._listener_count:
+            return
+        config, system = self._config, self._system
+        deadline_s = system.monotonic() + RESUBSCRIBE_S
+        with closing(Connection(config, system, (new_master, config.port), config.redis)) as server:
+            while len(listeners(server)) < self._listener_count and system.monotonic() < deadline_s:
+                system.sleep(POLL_S)
 
     def check_hold(self) -> None:
         """Raise `Expired` if the proxies may have let new connections through again."""
@@ -101,15 +114,22 @@ class Drain:
     def _requests(self) -> list[str]:
         """Return the IDs of the applications' connections that are young enough to be requests."""
         max_age_s = math.ceil(self._drain_ms / 1000)  # Redis reports whole seconds
-        clients = filter(is_application, self._clients("TYPE", "normal"))
+        clients = filter(is_application, _clients(self._master, "TYPE", "normal"))
         return [client["id"] for client in clients if int(client["age"]) <= max_age_s]
 
     def _wait_until_gone(self, ids: Collection[str], timeout_s: float) -> None:
         deadline_s = self._system.monotonic() + timeout_s
         while ids and self._system.monotonic() < deadline_s:
             self._system.sleep(POLL_S)
-            ids = [client["id"] for client in self._clients("ID", *ids)]
+            ids = [client["id"] for client in _clients(self._master, "ID", *ids)]
 
-    def _clients(self, *selection: str) -> list[dict[str, str]]:
-        lines = self._master.call("CLIENT", "LIST", *selection).splitlines()
-        return [client_fields(line) for line in lines]
+
+def listeners(server: Connection) -> list[str]:
+    """Return the IDs of the proxies' subscriptions on a server."""
+    subscribers = _clients(server, "TYPE", "pubsub")
+    return [client["id"] for client in subscribers if client["name"] == LISTENER]
+
+
+def _clients(server: Connection, *selection: str) -> list[dict[str, str]]:
+    lines = server.call("CLIENT", "LIST", *selection).splitlines()
+    return [client_fields(line) for line in lines]

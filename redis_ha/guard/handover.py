@@ -14,7 +14,7 @@ from . import heir
 from .config import Config
 from .connection import TIMEOUT_S, Connection, exchange
 from .disk import STAY
-from .drain import ATTEMPTS, Drain, Expired
+from .drain import ATTEMPTS, Drain, Expired, listeners
 from .election import Election
 from .heir import Declined, NotYet
 from .server import (
@@ -125,13 +125,15 @@ class Handover:
         result = HandoverResult(master, system.time() - held_s, held_s)
         with suppress(NotYet):
             self._retry(lambda: self._check_joined(master, server.replicas), JOIN_S)
+        with suppress(OSError):
+            drain.wait_for_listeners(master)
         return result
 
     def _hold_connections(self, server: ServerView, wanted: str) -> Drain:
         """Begin to drain the proxies, after all checks that are possible without a pause."""
         drain = Drain(self._config, self._system, self._own.connection)
         with suppress(OSError):  # the hand-over also works without it
-            if not drain.listeners():
+            if not listeners(self._own.connection):
                 return drain
             self._retry(lambda: heir.before_stop(self._take_survey(), server, wanted), CATCH_UP_S)
             self._election()  # declines unless the Sentinels accept vote requests

@@ -104,6 +104,15 @@ def test_short_requests_see_only_a_delay(nodes, programs, rounds, limit):
     limit(requests.longest_s, 0.7)
 
 
+def test_proxy_listens_to_the_new_master_when_a_switchover_ends(nodes):
+    """Otherwise a second switchover could not drain it."""
+    environment = nodes.environment
+    for _ in range(3):
+        master = environment.node(switchover.switch_over(environment).new_master)
+        with redis_client(environment, master) as client:
+            assert drain.LISTENER in [one["name"] for one in client.client_list("pubsub")]
+
+
 def test_no_write_runs_without_its_reply(nodes, rounds):
     with answered_writes(nodes.environment) as writers:
         for _ in range(rounds):

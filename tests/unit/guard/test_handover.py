@@ -6,7 +6,7 @@ from ast import literal_eval
 import pytest
 
 from redis_ha.guard.disk import STAY
-from redis_ha.guard.drain import LISTENER, REPLIES_S
+from redis_ha.guard.drain import LISTENER, REPLIES_S, RESUBSCRIBE_S
 from redis_ha.guard.handover import STAY_S
 from tests.unit.guard.simulation import faults
 
@@ -65,6 +65,19 @@ def test_proxies_close_connections_only_while_writes_are_paused(bench):
     assert pauses == [[False], [True], [True]]
     pause, close = bench.sent(old, "CLIENT PAUSE")
     assert close.at_s - pause.at_s >= REPLIES_S
+
+
+@pytest.mark.parametrize("subscribed_s", [0.4, 60], ids=["with TLS", "lost proxy"])
+def test_it_ends_when_the_proxies_listen_to_the_new_master_or_time_out(bench, subscribed_s):
+    old, new, _ = bench.nodes
+
+    def subscribe():
+        new.redis.subscribers = old.redis.subscribers
+
+    bench.before(old, PROMOTE, lambda: bench.clock.after(subscribed_s, subscribe))
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    (promotion,), (end,) = bench.sent(old, PROMOTE), bench.sent(old, "^hand-over:")
+    assert end.at_s - promotion.at_s == pytest.approx(min(subscribed_s, RESUBSCRIBE_S), abs=0.1)
 
 
 def test_closing_does_not_lengthen_the_pause(bench):
