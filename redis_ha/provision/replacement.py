@@ -235,6 +235,7 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
 
     Raises:
         NotApplicable: one of them is master, and no other node can take over; nothing was changed.
+        Superseded: a failover has made one of them master meanwhile; none was stopped.
     """
     previous, removed = current.environment, current.removed
     silent = [node for node in removed if node.name in previous.dead]
@@ -259,6 +260,8 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     ]
     if removed:
         records.begin(environment, running)
+    if leaving:
+        _require_remaining_master(current, leaving)
     for node in silent:
         log(f"{_label(node)} and cannot be stopped: {_rejoin_advice(environment, node)}")
     _stop([node for node in running if node not in needed], log)
@@ -307,6 +310,16 @@ def _move_master(
             f"{', '.join(sorted(removed))} cannot be removed: {error}; put it back into the "
             f"inventory, then run `{CMD} up`"
         ) from None
+
+
+def _require_remaining_master(current: PreviousSet, leaving: Collection[str]) -> None:
+    """Check the master again just before the stop: Sentinel may promote a leaving replica."""
+    master = current.read_snapshot().master
+    if master in leaving:
+        raise switchover.Superseded(
+            f"a failover has made {master} master, so it was not removed",
+            fix=f"`{CMD} events` shows the cause; repeat `{CMD} up` when the set is calm",
+        )
 
 
 def _choose_successor(snapshot: Snapshot, removed: Collection[str]) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import state
-from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError
+from redis_ha.errors import CheckFailed, ConfirmationNeeded, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
 from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
@@ -46,6 +46,22 @@ def test_living_machines_stop_and_are_forgotten(empty, install, names):
     stop, start = f"{names[0]} stop redis", f"new{names[0]} start redis"
     is_needed_for_writes = len(names) > 1
     assert (fake.events.index(start) < fake.events.index(stop)) == is_needed_for_writes
+
+
+def test_machine_is_not_stopped_if_a_failover_makes_it_master_after_the_switchover(fake):
+    def stall_new_master():
+        fake.redis("redis2").stall(20)
+        for _ in range(30):
+            fake.sleep(1)
+
+    up(fake)
+    swap(fake, "redis1")
+    fake.after("redis3 install inventory.json", stall_new_master)
+    with pytest.raises(CheckFailed, match="a failover has made redis1 master"):
+        up(fake)
+    assert "redis1 stop redis" not in fake.events
+    up(fake)
+    assert (fake.machine("redis1").running, fake.problems(), fake.keys()) == ({}, [], [KEYS] * 3)
 
 
 def test_machine_is_stopped_although_its_first_command_fails(fake):
