@@ -8,12 +8,12 @@ the old one.
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 import redis
 
 from redis_ha import state
 from redis_ha.cluster.changing import wait
-from redis_ha.cluster.judging.health import all_servers_up
 from redis_ha.cluster.reading import own_master
 from redis_ha.cluster.reading.client import send, sentinel_connection
 from redis_ha.cluster.state import SentinelState, Snapshot
@@ -124,9 +124,29 @@ def rename_master(
     for sentinel in renamed:
         run.step(sentinel.node, RENAME_STEP, lambda: None)
     if renamed and not run.is_check:
-        snapshot = wait.wait_for(run.environment, all_servers_up)
+        snapshot = wait.wait_for(run.environment, partial(_have_discovered_servers, renamed))
     rewritten = {(sentinel.node.name, sentinel.file.path) for sentinel in renamed}
     return snapshot, preview(run, files, rewritten, master, deleting=())
+
+
+def _have_discovered_servers(renamed: Sequence[RenamedMaster], snapshot: Snapshot) -> bool:
+    """Return True once the renamed Sentinels are connected to each other and to the replicas.
+
+    The set may not be healthy yet: a new node, or a Sentinel with a new port, starts later.
+    """
+    sentinels = {(sentinel.node.name, sentinel.port) for sentinel in renamed}
+    replicas = {(node.name, node.port) for node in snapshot.replicas if node.link == "up"}
+
+    def has_discovered(sentinel: SentinelState) -> bool:
+        entries = *sentinel.replicas_seen, *sentinel.peers_seen
+        connected = {(entry.node, entry.port) for entry in entries if entry.is_usable}
+        return sentinels | replicas <= {(sentinel.node, sentinel.port), *connected}
+
+    return all(
+        has_discovered(sentinel)
+        for sentinel in snapshot.sentinels
+        if (sentinel.node, sentinel.port) in sentinels
+    )
 
 
 def _old_names(

@@ -14,6 +14,7 @@ import redis
 
 from redis_ha import inventory
 from redis_ha.cluster.changing.persist import NOT_SAVED
+from redis_ha.cluster.changing.wait import SETTLE_S
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.concurrency import run_each
@@ -271,6 +272,16 @@ def monitored_ports(nodes: Nodes) -> list[dict[str, int]]:
 
 def with_master_name(topology: Inventory, name: str) -> Inventory:
     return topology.with_tables(replace(topology.sentinel, master_name=name))
+
+
+@pytest.mark.night
+def test_a_new_master_name_does_not_wait_for_a_node_that_starts_later(nodes: Nodes) -> None:
+    specs = *nodes.topology.nodes, redis_node("extra", host=14)
+    new = with_master_name(consistent(replace(nodes.topology, nodes=specs)), "shop")
+    start_s = time.monotonic()
+    change(nodes, new, is_down=False)
+    assert time.monotonic() - start_s < SETTLE_S
+    assert monitored_ports(nodes) == [{"shop": 6379}] * 4
 
 
 @pytest.mark.night
