@@ -16,6 +16,7 @@ from redis_ha.roles.file import Then
 from redis_ha.roles.role import CONFIGURE, Role
 
 PORT = ("port",)
+SERVERS = ("servers",)
 LISTED_FILES = 2
 """Above this number, installed files are counted instead of listed."""
 
@@ -60,22 +61,22 @@ class Task:
         pending = (file.processes_to_restart for file in files if file.restart_pending)
         return set(self.processes_to_restart(Then.RESTART)).union(*pending)
 
-    def split(self) -> tuple["Task", "Task"]:
-        """Return the part of this task that concerns the Sentinels, and the rest."""
-        own = [file for file in self.files if file.target.role is sentinel.ROLE]
-        names = {file.target.process.name for file in own if file.target.process}
+    def split(self, roles: Collection[Role]) -> tuple["Task", "Task"]:
+        """Return the part of this task that concerns these roles, and the rest."""
+        own = [file for file in self.files if file.target.role in roles]
+        names = {name for file in own for name in file.processes_to_restart}
 
-        def part(*, is_sentinel: bool) -> Task:
+        def part(*, is_selected: bool) -> Task:
             return replace(
                 self,
-                roles=tuple(role for role in self.roles if (role is sentinel.ROLE) is is_sentinel),
+                roles=tuple(role for role in self.roles if (role in roles) is is_selected),
                 processes=tuple(
-                    process for process in self.processes if (process in names) is is_sentinel
+                    process for process in self.processes if (process in names) is is_selected
                 ),
-                files=tuple(file for file in self.files if (file in own) is is_sentinel),
+                files=tuple(file for file in self.files if (file in own) is is_selected),
             )
 
-        return part(is_sentinel=True), part(is_sentinel=False)
+        return part(is_selected=True), part(is_selected=False)
 
     @cached_property
     def changed_files(self) -> tuple[NodeFile, ...]:
@@ -101,7 +102,7 @@ class Task:
         """Return the Sentinels whose file gets a new port, either their own or Redis's."""
         if not any(file.is_managed and has_new_port(file) for file in self.changed_files):
             return ()
-        return self.split()[0].processes_to_restart(Then.RESTART)
+        return self.split([sentinel.ROLE])[0].processes_to_restart(Then.RESTART)
 
     def describe(self, changed: Iterable[str]) -> str:
         """Return what the script has changed: `66 files installed; php, nginx started`.
@@ -182,6 +183,14 @@ def _is_guard_code(file: NodeFile) -> bool:
     return path == guard.PROGRAM or path.startswith(f"{guard.PACKAGE}/")
 
 
+def _has_other_servers(file: NodeFile) -> bool:
+    """Return True if the new file of a guard lists other Redis nodes."""
+    if file.target.file.path != guard.CONFIG or file.current is None:
+        return False
+    new, old = (config_file.parse_config(text).get(SERVERS) for text in (file.text, file.current))
+    return new != old
+
+
 def has_new_port(file: NodeFile) -> bool:
     """Return True if the new file of a server has a different port."""
     if not file.target.file.is_rewritten or file.current is None:
@@ -223,11 +232,11 @@ def _rolling_stages(
     waits = len(tasks) > 1
     safe, others = [], []
     for task in tasks:
-        sentinels, rest = task.split() if task.node in silent else (None, task)
+        urgent, rest = task.split(_urgent_roles(task, silent))
         if task.node in down or not rest.changes_servers:
             safe.append(task)
         else:
-            safe += [sentinels] if sentinels and sentinels.processes else []
+            safe += [urgent] if urgent.processes else []
             others.append(rest)
     if safe:
         yield Stage(tuple(safe), waits=waits)
@@ -238,6 +247,17 @@ def _rolling_stages(
     for task in sorted(others, key=lambda task: task.node == master):
         if task not in moving:
             yield Stage((task,), waits=waits, is_rolling=waits)
+
+
+def _urgent_roles(task: Task, silent: Collection[str]) -> list[Role]:
+    """Return the roles of a node that must change before any working server restarts.
+
+    A guard must know a new node before the switchover: it cannot join an unknown master.
+    """
+    urgent = [sentinel.ROLE] if task.node in silent else []
+    if any(map(_has_other_servers, task.changed_files)):
+        urgent.append(guard.ROLE)
+    return urgent
 
 
 def required_roles() -> list[Role]:

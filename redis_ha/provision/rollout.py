@@ -24,7 +24,7 @@ from redis_ha.provision import stored_data, unmanaged
 from redis_ha.provision.files import NodeFile, read_files
 from redis_ha.provision.plan import Stage, Task, plan_stages
 from redis_ha.provision.scripts import ScriptRun, StepResult
-from redis_ha.roles import redis
+from redis_ha.roles import redis, sentinel
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import CONFIGURE, Role
 
@@ -53,7 +53,7 @@ def install(
         master,
         running=bool(snapshot.masters),
         down={server.name for server in snapshot.nodes if server.is_down},
-        silent={sentinel.node for sentinel in snapshot.sentinels if sentinel.error},
+        silent={state.node for state in snapshot.sentinels if state.error},
     )
     announce_history_gap(run, _restarted_as_replicas(stages, master if in_place else ""))
     if run.is_check:
@@ -84,7 +84,7 @@ def restarting_tasks(
 
 def restart_hung(run: ScriptRun, tasks: Sequence[Task], master: str) -> bool:
     """Run the parts of tasks that restart a hung server, one at a time; return True for any."""
-    parts = (part for task in tasks for part in task.split())
+    parts = (part for task in tasks for part in task.split([sentinel.ROLE]))
     hung = [part for part in parts if any(one.is_overdue for one in _stop_of(run, part).servers)]
     announce_history_gap(run, {task.node for task in hung if task.restarts_redis})
     _one_by_one(run, hung, master, Intent.REPAIR)

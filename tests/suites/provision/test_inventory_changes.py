@@ -211,6 +211,16 @@ def test_a_new_node_restarts_no_other_one(nodes: Nodes) -> None:
 
 
 @pytest.mark.night
+def test_a_new_node_can_become_master_in_the_run_that_adds_it(nodes: Nodes) -> None:
+    nodes.write("key", database=0)
+    old, preferred = nodes.topology, replace(redis_node("extra", host=14), priority=1)
+    new = consistent(replace(old, nodes=(*old.nodes, preferred)))
+    change(nodes, new.with_tables(replace(new.redis, databases=64)), is_down=False)
+    with nodes.environment() as environment:
+        assert query.read_snapshot(environment).master == "extra"
+
+
+@pytest.mark.night
 @pytest.mark.only_on("local", reason="systemd takes a new unit without a restart")
 def test_a_master_with_a_new_process_restarts_alone_and_as_a_replica(nodes: Nodes) -> None:
     nodes.write("key", database=0)

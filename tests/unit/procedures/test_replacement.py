@@ -64,6 +64,17 @@ def test_machine_is_not_stopped_if_a_failover_makes_it_master_after_the_switchov
     assert (fake.machine("redis1").running, fake.problems(), fake.keys()) == ({}, [], [KEYS] * 3)
 
 
+def test_guards_know_a_new_machine_before_it_can_become_master(fake):
+    up(fake)
+    swap(fake, "redis3")
+    change_redis(fake, databases=32)
+    up(fake)
+    promotion = next(event for event in fake.events if " promotes " in event)
+    before = fake.events[: fake.events.index(promotion)]
+    assert {"redis1 install guard.conf", "redis2 install guard.conf"} <= {*before}
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
 def test_machine_is_stopped_although_its_first_command_fails(fake):
     up(fake)
     swap(fake, "redis1")
