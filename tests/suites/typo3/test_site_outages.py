@@ -1,5 +1,7 @@
 """No single fault reaches a visitor or an editor of a TYPO3 site with the extension."""
 
+import subprocess
+
 import pytest
 
 from redis_ha import faults
@@ -8,7 +10,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3.role import ROLE
 from redis_ha.provision import apply
 from tests.suites.conftest import SaveRecord
-from tests.suites.support import outages, site_drills, visitor_drills
+from tests.suites.support import machines, outages, site_drills, visitor_drills
 from tests.suites.support.site_drills import SiteRound
 
 pytestmark = [
@@ -18,10 +20,22 @@ pytestmark = [
     pytest.mark.needs("TYPO3"),
 ]
 
+WEB_CPU_SHARES = 4096
+"""Four times the default of a container."""
+
 
 @pytest.fixture(scope="module")
 def site(environment: Environment, web_node: None) -> None:
     apply.provision(environment, [ROLE], print)
+    if environment.choice.name == "docker":
+        prioritize_web_node(environment)
+
+
+def prioritize_web_node(environment: Environment) -> None:
+    """Keep a booting node from slowing the site: unlike servers, containers share their CPUs."""
+    (node,) = environment.nodes_with(ROLE.name)
+    container = machines.container(environment, node)
+    subprocess.check_output(("docker", "update", f"--cpu-shares={WEB_CPU_SHARES}", container))
 
 
 @pytest.fixture(params=["dynamic", "static"])
