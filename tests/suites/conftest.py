@@ -21,7 +21,7 @@ from tests.contract.inv import Inv
 from tests.node_logs import pytest_exception_interact  # noqa: F401 - a hook
 from tests.runner.environments import borrowed
 from tests.suites.support.other_machine import CLIENT, OUTSIDER, Container
-from tests.suites.support.writes_under_load import LIGHT_LOAD
+from tests.suites.support.writes_under_load import light_share
 
 SUMMARY = pytest.StashKey[list[str]]()
 """Lines that are printed at the end of the run."""
@@ -119,12 +119,12 @@ def quick_sentinels(environment: Environment) -> Iterator[None]:
 
 
 @pytest.fixture
-def light_load(quick_sentinels: None) -> float:
+def light_load(environment: Environment, quick_sentinels: None) -> float:
     """Return the load of drills that measure no time, as a share of the full load.
 
     Tests that run in parallel need the rest of the machine.
     """
-    return LIGHT_LOAD
+    return light_share(environment)
 
 
 @pytest.fixture(scope="module")

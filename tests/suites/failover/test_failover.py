@@ -43,8 +43,9 @@ from tests.suites.support.steps import restart_by_systemd
 from tests.suites.support.uncooperative_sentinels import split_the_vote
 from tests.suites.support.writes_under_load import (
     FULL_LOAD,
-    LIGHT_LOAD,
+    light_share,
     longest_pause_s,
+    slowdown,
     under_load,
 )
 
@@ -87,7 +88,7 @@ def test_local_nodes_refuse_faults_that_need_machines(environment: Environment, 
 
 
 @pytest.fixture
-def load(request: pytest.FixtureRequest, fault: str) -> float | None:
+def load(request: pytest.FixtureRequest, environment: Environment, fault: str) -> float | None:
     """Return the load as a share of the full load, None for all of it.
 
     Only the measured fault gets the full load. It needs Sentinels with default periods, and so do
@@ -95,7 +96,7 @@ def load(request: pytest.FixtureRequest, fault: str) -> float | None:
     """
     if fault == MEASURED or faults.named(fault).is_partition:
         request.getfixturevalue("default_periods_until_healed")
-        return None if fault == MEASURED else LIGHT_LOAD
+        return None if fault == MEASURED else light_share(environment)
     return float(request.getfixturevalue("light_load"))
 
 
@@ -211,7 +212,7 @@ def failover_with_a_late_guard(target: Target) -> Iterator[float]:
     try:
         with planned.sentinel_failover(target) as at_s:
             wait.wait_for(target.environment, lambda snapshot: len(snapshot.masters) == 2)
-            pause_until(now_s() + TWO_MASTERS_S)
+            pause_until(now_s() + TWO_MASTERS_S * slowdown(target.environment))
     finally:
         master.node.units.resume("guard")
     yield at_s
@@ -224,7 +225,8 @@ def test_a_drill_without_min_replicas_reports_the_lost_writes(
 ) -> None:
     fault = replace(faults.named("sentinel-failover"), inject=failover_with_a_late_guard)
     monkeypatch.setitem(faults.FAULTS, "sentinel-failover", fault)
-    plan = DrillPlan("sentinel-failover", report.HISTORIES, min_replicas=0, load=LIGHT_LOAD)
+    share = light_share(environment)
+    plan = DrillPlan("sentinel-failover", report.HISTORIES, min_replicas=0, load=share)
     drill = run.run_drill(environment, plan, print_round)
     (round_,) = drill.rounds
     save_record("failover-lossy", drill.as_json(), f"sentinel-failover: {round_.writes.lost} lost")
@@ -278,7 +280,7 @@ def test_a_script_that_a_sentinel_ends_may_lose_only_later_writes_to_the_old_mas
     """
     fault = Fault("", endless_script, frozenset({REDIS}), is_silent=True)
     monkeypatch.setitem(faults.FAULTS, "script", fault)
-    drill = run_round(environment, save_record, "script", LIGHT_LOAD)
+    drill = run_round(environment, save_record, "script", light_share(environment))
     (round_,) = drill.rounds
     assert round_.new_master is not None
     assert round_.new_master != round_.old_master or not round_.losses
@@ -311,7 +313,7 @@ def second_master(target: Target) -> Iterator[float]:
 def second_master_without_sentinels(target: Target) -> Iterator[float]:
     """Do the same, and then stop all Sentinels: without them, one timeout ends a writer."""
     with second_master(target) as at_s:
-        pause_until(at_s + TWO_MASTERS_S)
+        pause_until(at_s + TWO_MASTERS_S * slowdown(target.environment))
         on_sentinels(target.environment, hold_and_kill)
         yield at_s
 
@@ -347,7 +349,7 @@ def two_masters(environment: Environment) -> Iterator[Callable[[str], Round]]:
         healing.callback(restore_roles, environment, environment.node(str(before.master)))
 
         def run_round(name: str) -> Round:
-            plan = DrillPlan(name, report.HISTORIES, load=LIGHT_LOAD)
+            plan = DrillPlan(name, report.HISTORIES, load=light_share(environment))
             (round_,) = run.run_drill(environment, plan, print_round).rounds
             return round_
 
@@ -454,7 +456,7 @@ def with_handover(environment: Environment) -> Iterator[Environment]:
 def test_the_guard_hands_over_and_no_write_is_lost(
     with_handover: Environment, save_record: SaveRecord, fault: str, limit_s: float, time_limit
 ) -> None:
-    drill = run_round(with_handover, save_record, fault, LIGHT_LOAD, handover=True)
+    drill = run_round(with_handover, save_record, fault, light_share(with_handover), handover=True)
     (round_,) = drill.rounds
     assert (round_.problems, drill.verdict) == ((), "valid")
     if fault == "switchover":

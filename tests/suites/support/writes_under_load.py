@@ -15,10 +15,23 @@ from redis_ha.drill.history import History
 from redis_ha.drill.load import Workload, load_share
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s
+from tests.skips import is_vagrant_emulated
 
 LIGHT_LOAD = 0.2
 """A share of the full load, about 500 writes/s: visitors and other tests need the machine too."""
 FULL_LOAD = 1.0
+EMULATION_SLOWDOWN = 10
+
+
+def slowdown(environment: Environment) -> int:
+    """Return how many times longer the nodes need for the same writes: 1, unless emulated."""
+    is_emulated = environment.choice.name == "vagrant" and is_vagrant_emulated()
+    return EMULATION_SLOWDOWN if is_emulated else 1
+
+
+def light_share(environment: Environment) -> float:
+    """Return a share of the full load that is light for these nodes."""
+    return LIGHT_LOAD / slowdown(environment)
 
 
 def under_load(
