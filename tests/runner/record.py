@@ -54,6 +54,7 @@ class Entry:
     @classmethod
     def of(cls, outcome: Outcome, commit: str) -> "Entry":
         result, note = outcome.result()
+        note = note.replace(f"{PROJECT}/", "")  # other machines read the record too
         seconds, tests = round(outcome.seconds), outcome.tests.passed
         return cls(outcome.session, result, commit, seconds, tests, note=note)
 

@@ -175,6 +175,13 @@ def test_commit_of_the_record_alone_is_no_later_commit(tmp_path, monkeypatch):
     assert record.uncommitted_files() == ["tasks.py"]
 
 
+def test_the_record_names_files_relative_to_the_checkout(monkeypatch):
+    monkeypatch.setattr(record, "PROJECT", Path("/home/team/redis-ha"))
+    output = "nox > Command /home/team/redis-ha/inv up failed with exit code 1"
+    entry = Entry.of(Outcome("drill", 1, output), "aaaaaaaa")
+    assert entry.note == "inv up failed with exit code 1"
+
+
 def test_table_gets_the_median_of_the_passes_and_keeps_other_figures():
     entries = [Entry("a", "passed", "", seconds) for seconds in (60, 90, 600)]
     measured = {"a": [*entries, Entry("a", "failed", "", 1)], "c": [Entry("c", "failed", "", 1)]}
