@@ -40,7 +40,7 @@ from tests.suites.conftest import SaveRecord
 from tests.suites.support.output import print_round
 from tests.suites.support.server_settings import query_all, write_before_replies
 from tests.suites.support.steps import restart_by_systemd
-from tests.suites.support.uncooperative_sentinels import split_the_vote
+from tests.suites.support.uncooperative_sentinels import longer_failover_timeout, split_the_vote
 from tests.suites.support.writes_under_load import (
     FULL_LOAD,
     light_share,
@@ -116,10 +116,13 @@ def test_a_replica_is_promoted_and_no_write_is_lost(
 
 @contextmanager
 def hang_with_split_vote(target: Target) -> Iterator[float]:
-    at_s = now_s()
-    split_the_vote(target.environment, target.master)
-    with faults.inject("hang", target):
-        yield at_s
+    """The votes have to outlast the injection, which takes 20 s on emulated machines."""
+    environment = target.environment
+    with longer_failover_timeout(environment, slowdown(environment)):
+        at_s = now_s()
+        split_the_vote(environment, target.master)
+        with faults.inject("hang", target):
+            yield at_s
 
 
 @pytest.mark.timeout(300)

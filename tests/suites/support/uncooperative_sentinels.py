@@ -32,6 +32,24 @@ def split_the_vote(environment: Environment, master: str) -> None:
         assert reply[1:] == [candidate, epoch]
 
 
+@contextmanager
+def longer_failover_timeout(environment: Environment, factor: int) -> Iterator[None]:
+    """Multiply `failover-timeout` during the block, and with it the wait after a split vote."""
+    settings = environment.topology.sentinel
+
+    def set_timeout(timeout_ms: int) -> None:
+        words = ("SENTINEL", "SET", settings.master_name, "failover-timeout", str(timeout_ms))
+        for sentinel in all_sentinels(environment):
+            with server_connection(environment, sentinel) as client:
+                send(client, *words)
+
+    try:
+        set_timeout(factor * settings.failover_timeout_ms)
+        yield
+    finally:
+        set_timeout(settings.failover_timeout_ms)
+
+
 def latest_epoch(environment: Environment) -> int:
     """Return the epoch of the last election. No command shows it."""
     texts = read_from_all(environment.sentinel_nodes, "/etc/redis/sentinel.conf").values()
