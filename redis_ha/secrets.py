@@ -149,11 +149,13 @@ class Secrets:
     def masked(self, text: str) -> str:
         """Mask all passwords in a text.
 
-        The passwords of the environment are masked everywhere, also in hexadecimal form, and so are
+        The passwords of the environment are masked everywhere, also in JSON strings, and so are
         hashes. Other passwords are masked in the settings of Redis and Sentinel.
         """
         for value in sorted(filter(None, self._values.values()), key=len, reverse=True):
-            text = text.replace(value, MASK).replace(value.encode().hex(), MASK)
+            text = text.replace(value, MASK).replace(
+                json.dumps(value, ensure_ascii=False)[1:-1], MASK
+            )
         return without_passwords(HASHES.sub(MASK, text))
 
 

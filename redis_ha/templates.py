@@ -20,8 +20,6 @@ from redis_ha.errors import RedisHaError
 from redis_ha.text import bracketed, endpoint
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from jinja2 import BytecodeCache, Environment
     from jinja2.bccache import Bucket
 
@@ -107,12 +105,6 @@ def _of_php(text: object) -> str:
     return "'" + re.sub(r"(['\\\\])", r"\\\1", str(text)) + "'"
 
 
-def _of_protocol(args: Iterable[str]) -> str:
-    """Return a command in the Redis protocol (RESP) as hexadecimal digits, which need no quotes."""
-    parts = [f"${len(arg.encode())}\r\n{arg}\r\n" for arg in args]
-    return "".join([f"*{len(parts)}\r\n", *parts]).encode().hex()
-
-
 def _bytecode_cache() -> BytecodeCache:
     """Keep compiled templates beside the compiled modules: compiling them takes 0.1 s.
 
@@ -147,7 +139,6 @@ def _environment(folders: tuple[Path, ...]) -> Environment:
     environment.filters |= {
         "word": redis_word,
         "supervised": _of_supervisord,
-        "command": _of_protocol,
         "bracketed": bracketed,
         "json": lambda text: json.dumps(str(text), ensure_ascii=False),
     }

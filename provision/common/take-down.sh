@@ -83,7 +83,7 @@ remove_files() {
 		rm -f "$ROOT$file"
 		[ ! -e "$ROOT$file.vendor" ] || mv "$ROOT$file.vendor" "$ROOT$file"
 	done
-	rm -rf "$ROOT$SET_PROXY_CONFIG" "$ROOT$UNIT_FOLDER/$SET_PREFIX-guard.service"
+	rm -rf "$ROOT$SET_PROXY_CONFIG" "$ROOT$UNIT_FOLDER/$SET_PREFIX"-{guard,proxy}.service
 	if [ -n "$SET_INSTANCE" ]; then
 		rm -f "$ROOT$UNIT_FOLDER/$SET_PREFIX"-{server,sentinel,sentinel@,proxy}.service{,.d/"$SET_DROP_IN",.d/20-scripts.conf}
 	else

@@ -11,9 +11,6 @@ export LC_ALL=C
 
 hexadecimal() { od -An -v -tx1 | tr -d ' \n'; }
 
-# as_check TEXT - print a word in Redis's protocol, encoded as in HAProxy's health checks
-as_check() { printf '$%d\r\n%s' "${#1}" "$1" | hexadecimal; }
-
 # read_password NAME
 read_password() {
 	local file=$1.password password
@@ -33,13 +30,11 @@ replace_everywhere() {
 }
 
 main() {
-	local name placeholder
+	local name
 	local -A passwords
 	for name; do passwords[$name]=$(read_password "$name"); done
 	for name; do
-		placeholder=__${name^^}_PASSWORD__
-		replace_everywhere "$placeholder" "${passwords[$name]}"
-		replace_everywhere "$(as_check "$placeholder")" "$(as_check "${passwords[$name]}")"
+		replace_everywhere "__${name^^}_PASSWORD__" "${passwords[$name]}"
 	done
 }
 

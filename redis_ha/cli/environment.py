@@ -374,7 +374,7 @@ def upgrade(environment: Environment) -> None:
     """Install newer Redis packages, one node at a time.
 
     The master is last, after a switchover: no acknowledged write is lost.
-    It also reloads each proxy whose HAProxy has been updated.
+    It also reloads each proxy whose Python has been updated.
     """
     from redis_ha.provision import programs
     from redis_ha.provision import upgrade as provision_upgrade

@@ -7,7 +7,7 @@ from redis_ha.cluster.reading.acl_rules import may_publish, permitted_commands
 from redis_ha.cluster.state import Snapshot
 from redis_ha.finding import Finding, Severity
 from redis_ha.places import CMD
-from redis_ha.roles.users import OPERATOR, PEER, SENTINEL, USERS
+from redis_ha.roles.users import OPERATOR, PEER, PROXY, SENTINEL, USERS
 
 WHY = "Sentinels trust the messages there, so its clients can make them name another master"
 BY_INVENTORY = f"`{CMD} up` denies it to the users that it manages, if they have the pattern `*`"
@@ -26,7 +26,7 @@ def _of_server(lines: Iterable[str]) -> Iterator[Finding]:
     On a server without our users, those who may run SLAVEOF count as Sentinels or operators.
     """
     users = {name: rules for _, name, *rules in map(str.split, lines)}
-    if has_our_users := users.keys() >= USERS.keys() - {PEER}:
+    if has_our_users := users.keys() >= USERS.keys() - {PEER, PROXY}:
         trusted = {OPERATOR, SENTINEL}
     else:
         trusted = {name for name, rules in users.items() if "slaveof" in permitted_commands(rules)}

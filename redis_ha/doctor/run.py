@@ -50,7 +50,7 @@ PROJECT_TOOLS = (
     Tool("bats", (), "the session `shell`", "apt-get install bats"),
 )
 FOR_TESTS = ("bats", "chromium")
-NOT_FOR_HOSTS = (*FOR_TESTS, "docker", "vagrant", "redis-benchmark", "haproxy", "nginx", "node")
+NOT_FOR_HOSTS = (*FOR_TESTS, "docker", "vagrant", "redis-benchmark", "nginx", "node")
 _UPGRADE = f"and use `{CMD} upgrade`"
 _ROLLING = f"remove it, and use `{CMD} restart --rolling`"
 AUTOMATIC = {

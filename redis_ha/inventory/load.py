@@ -129,7 +129,7 @@ PASSWORDS_REQUIRED = (
     "passwords are required, and are generated unless you set REDIS_HA_REDIS_PASSWORD and "
     "REDIS_HA_SENTINEL_PASSWORD"
 )
-WITHOUT_EFFECT = {"restart_grace_s", "check_port"}
+WITHOUT_EFFECT = {"restart_grace_s", "check_port", "drain_ms"}
 """Released keys that an inventory may still have. No message offers them."""
 LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser, ("site", "logins"): SiteLogin}
 """The classes of tables in lists, by the place of the list."""

@@ -1,7 +1,7 @@
 """Notice a dead or frozen proxy, by the subscriptions that each proxy renews on the master.
 
-They all have the same name, so only the address tells proxies apart. Some proxies never subscribe,
-so only one that has done so can be missing.
+They all have the same name, so only the address tells proxies apart. Only one that has
+subscribed before can be missing.
 """
 
 from collections.abc import Mapping
@@ -17,7 +17,7 @@ from redis_ha.monitor.credentials import WatchedSet
 from redis_ha.monitor.store import Store
 from redis_ha.places import CMD
 
-RENEWED_S, TLS_RENEWED_S = 12, 33
+RENEWED_S = 12
 """A proxy without a younger subscription is frozen, or its machine is lost."""
 
 
@@ -53,12 +53,11 @@ def _listeners(environment: WatchedSet, master: str, *selection: str) -> tuple[s
     """Return the addresses of the proxies with a connection, and of those with a recent one."""
     with redis_client(environment, environment.node(master)) as client:
         lines = str(send(client, "CLIENT", "LIST", *selection)).splitlines()
-    limit_s = TLS_RENEWED_S if environment.tls.is_used else RENEWED_S
     connected, alive = set(), set()
     for fields in (client_fields(line) for line in lines if f" name={LISTENER} " in line):
         address = fields["addr"].rpartition(":")[0].strip("[]")
         connected.add(address)
-        if int(fields["age"]) <= limit_s:
+        if int(fields["age"]) <= RENEWED_S:
             alive.add(address)
     return connected, alive
 

@@ -122,7 +122,7 @@ class LocalNode(Node):
         """Return the environment variables, with the node's programs first on PATH."""
         folders = map(str, (self._folder.binaries, QUICK_PROGRAMS, Path(sys.executable).parent))
         path = os.pathsep.join([*folders, os.environ.get("PATH", os.defpath)])
-        return {**os.environ, **nodes.LOCALE, "PATH": path}
+        return {**os.environ, **nodes.LOCALE, "PATH": path, "NODE_PYTHON": sys.executable}
 
     def path(self, absolute: str) -> str:
         return f"{self._folder.root}{self.layout.path(absolute)}"

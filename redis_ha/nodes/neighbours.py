@@ -20,15 +20,22 @@ from redis_ha.nodes.identity import Owner
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.roles import guard, redis
-from redis_ha.roles.layout import DEFAULT_LAYOUT, INSTANCE, INSTANCES, Layout
+from redis_ha.roles.layout import (
+    DEFAULT_LAYOUT,
+    HAPROXY_CONFIG,
+    INSTANCE,
+    INSTANCES,
+    PROXY_CONFIG,
+    Layout,
+)
 from redis_ha.text import bracketed, printable
 
 FILE = f"{DEFAULT_LAYOUT.state}/set.json"
 """The registration. It is empty if the set has given up the machine, and left files there."""
-PROXY_CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/haproxy.cfg"
 TRACES = (
     identity.ON_NODE,
     PROXY_CONFIG,
+    HAPROXY_CONFIG,
     *(f"{DEFAULT_LAYOUT.scripts}/{name}" for name in ("mend-aof.sh", "info-period.sh")),
 )
 """Each of these files shows a set, also one of a release that did not register."""
@@ -193,10 +200,10 @@ def _is_foreign(environment: Owner, node: Node, entry: Registration) -> bool:
     """Return True if an application server belongs to another set. `identity` checks servers."""
     if entry.origin in identity.origins(environment.folder) or read_file(node, identity.ON_NODE):
         return False
-    if not (proxy := read_file(node, PROXY_CONFIG)):
+    if not (proxy := read_file(node, PROXY_CONFIG) or read_file(node, HAPROXY_CONFIG)):
         return bool(entry.origin)
-    addresses = (bracketed(server.address) for server in environment.server_nodes)
-    return not any(f" {address}:" in proxy for address in addresses)
+    addresses = (server.address for server in environment.server_nodes)
+    return not any(f'"{it}"' in proxy or f" {bracketed(it)}:" in proxy for it in addresses)
 
 
 def require_room(environment: Owner) -> None:

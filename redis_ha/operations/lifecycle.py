@@ -1,7 +1,7 @@
 """Bring an environment up or take it down. Both operations lock the environment."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
@@ -19,7 +19,7 @@ from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.patience import patient, suspended
 from redis_ha.cluster.state import Snapshot
 from redis_ha.encryption import Key
-from redis_ha.errors import CheckFailed, Diagnosis, RedisHaError
+from redis_ha.errors import CheckFailed, CommandFailed, Diagnosis, NotApplicable, RedisHaError
 from redis_ha.monitor import credentials
 from redis_ha.nodes import audit, neighbours
 from redis_ha.nodes.environment import Environment
@@ -40,6 +40,7 @@ from redis_ha.provision import (
     rollout,
 )
 from redis_ha.provision import hooks as provision_hooks
+from redis_ha.provision.change import install_changed
 from redis_ha.provision.checks import Scope
 from redis_ha.provision.replacement import PreviousSet, Removal
 from redis_ha.provision.scripts import ScriptRun
@@ -279,13 +280,28 @@ def _provision_servers(nodes: _StartedNodes, file: Source | None) -> Snapshot:
     if not nodes.is_undone:
         recover.undo(environment, log)
     snapshot = replacement.finish(environment, nodes.removal, snapshot, log)
-    if names := environment.provider.pending_restarts().after:
+    if names := _with_proxy_files(run, environment.provider.pending_restarts().after):
         rollout.restart_nodes(run, environment.provider, names)
         snapshot = wait.wait_healthy(environment)
         periods.shorten(environment)
     environment.journal.forget()
     records.finish(environment)
     return snapshot
+
+
+def _with_proxy_files(run: ScriptRun, names: Sequence[str]) -> list[str]:
+    """Install the proxies of nodes that are about to restart; return the nodes that can.
+
+    A node whose new proxy cannot start keeps its old one, and the proxy's own run reports why.
+    """
+    proxy, ready = roles.registry()[roles.PROXY], []
+    for name in names:
+        with suppress(CommandFailed, NotApplicable):
+            if proxy.is_on(run.environment.node(name).spec):
+                part = replace(run, roles=[proxy], only_on=frozenset({name}))
+                install_changed(part, part.roles)
+            ready.append(name)
+    return ready
 
 
 def _provision_services(

@@ -257,8 +257,8 @@ def _processor(driver: str, system: str) -> dict[str, str]:
 def _cpu_features(driver: str, system: str, box: BoxImage) -> list[dict[str, str]]:
     """Return the CPU features to disable for an emulated machine.
 
-    An emulated cmpxchg16b can make a kernel panic, but HAProxy does not start without it. Our own
-    box's kernel avoids the instruction, and x86-64-v2 requires it, so only other Debian boxes
+    An emulated cmpxchg16b can make a kernel panic, but some programs do not start without it. Our
+    own box's kernel avoids the instruction, and x86-64-v2 requires it, so only other Debian boxes
     lose it.
     """
     if driver == "kvm" or box.is_own_build or system != OWN_SYSTEM:

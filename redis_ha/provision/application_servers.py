@@ -27,7 +27,7 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.role import Role
 
 LOGINS = {
-    roles.PROXY: users.MONITOR,
+    roles.PROXY: users.PROXY,
     roles.WEB: users.APP,
     roles.TYPO3: users.APP,
     roles.SITE: users.APP,
@@ -60,6 +60,8 @@ def _may_log_in(role: Role, user: str) -> bool:
         return True
     if role.name == roles.MONITOR:
         return user in (users.MONITOR, users.BACKUP)
+    if role.name == roles.PROXY:  # it may still be the HAProxy of an earlier release
+        return user in (users.PROXY, users.MONITOR)
     return LOGINS.get(role.name, user) == user
 
 
@@ -201,9 +203,8 @@ def _sentinels(topology: Inventory) -> set[tuple[str, int]]:
 
 def _users_with_new_password(environment: Environment) -> Iterator[str]:
     """Yield the users whose password the servers do not accept, as after a variable was changed."""
-    logins = [
-        user for user in dict.fromkeys(LOGINS.values()) if with_password_of(environment, user)
-    ]
+    candidates = dict.fromkeys((*LOGINS.values(), users.MONITOR))
+    logins = [user for user in candidates if with_password_of(environment, user)]
     if not logins or environment.phase is not Phase.USERS:
         return
     configs = (

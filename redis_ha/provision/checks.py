@@ -34,7 +34,7 @@ from redis_ha.provision import (
     replacement,
     stored_data,
 )
-from redis_ha.provision.access import certificates, team, tls, users
+from redis_ha.provision.access import certificates, proxy_login, team, tls, users
 from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.provision.replacement import PreviousSet
@@ -138,6 +138,8 @@ def _check_running_nodes(run: ScriptRun) -> ScriptRun:
     run = replace(run, environment=environment.with_handover_of_nodes().accepting_expired())
     if uses_state(run):
         identity.require_own(run.environment)
+    if any(role.is_proxy for role in run.roles):
+        proxy_login.require_working(run)
     return run
 
 
@@ -157,6 +159,7 @@ def _with_agreement(run: ScriptRun) -> ScriptRun:
 def _check_change_of_nodes(run: ScriptRun, previous: PreviousSet | None) -> ScriptRun:
     if not run.request.only_required:
         _require_sources(run.environment)
+        proxy_login.require_working(run)
         _confirm_impact(run, previous)
     if not previous:
         return run
@@ -236,6 +239,7 @@ def require_safe(run: ScriptRun, snapshot: Snapshot, files: LiveFiles, *, stops_
     stored_data.check_renames(files)
     if run.has_servers:
         users.check(run.environment, snapshot, files)
+        proxy_login.require_free_name(run.environment, snapshot)
         for_each(run.environment.redis_nodes, partial(guard.require_rights, run.environment))
     live_settings.check_persistence(snapshot, files, stops_all=stops_all)
 

@@ -88,18 +88,21 @@ def _user(environment: Environment, role: str) -> str:
 
 def missing_rights(environment: Environment, node: Node) -> list[str]:
     """Describe the rights that an adopted Redis denies its guard; empty if it does not respond."""
-    user, rights = _user(environment, "redis"), _rights(environment)
+    user = _user(environment, "redis")
+    if not (rules := denied_rules(environment, node, user, _rights(environment))):
+        return []
+    return [f"the guard needs `ACL SETUSER {user} {rules}`, and these commands must not be renamed"]
+
+
+def denied_rules(environment: Environment, node: Node, user: str, rights: Mapping[str, str]) -> str:
+    """Return the rules whose sample command a Redis denies a user; none if it does not respond."""
     with suppress(ServerRefused, Unreachable), redis_client(environment, node) as client:
         pipeline = client.pipeline(transaction=False)
         for command in rights.values():
             send(pipeline, "ACL", "DRYRUN", user, *command.split())
         replies = zip(rights, pipeline.execute(raise_on_error=False), strict=True)
-        if rules := " ".join(rule for rule, reply in replies if reply != "OK"):
-            return [
-                f"the guard needs `ACL SETUSER {user} {rules}`, and these commands must not be "
-                "renamed"
-            ]
-    return []
+        return " ".join(rule for rule, reply in replies if reply != "OK")
+    return ""
 
 
 def require_rights(environment: Environment, node: Node) -> None:

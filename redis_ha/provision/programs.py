@@ -19,7 +19,7 @@ from redis_ha.roles.adopted import Adopted
 
 PROPERTIES = "--property=Id,ActiveState,ExecStart,ExecMainStartTimestamp"
 START_TIME = "%a %Y-%m-%d %H:%M:%S UTC"
-RELOAD_EFFECT = "its open connections close after a second"
+RELOAD_EFFECT = "its connections close once each write has its reply"
 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:

@@ -51,7 +51,7 @@ class Layout:
     programs: str = ""
     account: str = "redis"
     group: str = "redis"
-    proxy_account: str = "haproxy"
+    proxy_account: str = "redis-ha-proxy"
     prefix: str = "redis"
     redis_units: tuple[str, ...] = ("redis.service", "redis-server.service")
     drop_in: str = "10-redis-ha.conf"
@@ -159,3 +159,6 @@ class Layout:
 
 
 DEFAULT_LAYOUT = Layout()
+PROXY_CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/proxy.json"
+HAPROXY_CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/haproxy.cfg"
+"""What a node of a release up to 0.11.0 has instead, until `up` replaces its proxy."""

@@ -14,6 +14,7 @@ CONSOLE = "console"
 MONITOR = "monitor"
 BACKUP = "backup"
 GUARD = "guard"
+PROXY = "proxy"
 USERS = {
     APP: "applications: all commands for data, none for administration",
     OPERATOR: "this tool",
@@ -21,9 +22,10 @@ USERS = {
     SENTINEL: "Sentinels, to watch Redis and change the master",
     PEER: "Sentinels among each other",
     CONSOLE: "the console",
-    MONITOR: "the proxy's health checks, and your monitoring: state without data",
+    MONITOR: "your monitoring: state without data",
     BACKUP: "`redis-cli --rdb`",
     GUARD: "the service that lets a server copy or take over",
+    PROXY: "the proxy, to find the master and to confirm writes",
 }
 """The purpose of each user, by name."""
 

@@ -1,7 +1,5 @@
 """The status page: the state of the proxy, and the last changes of master."""
 
-import csv
-import io
 import json
 import os
 import subprocess
@@ -13,7 +11,6 @@ import pytest
 from redis_ha.templates import PROJECT
 
 PROGRAMS = Path(__file__).with_name("page")
-COLUMNS = ("# pxname", "svname", "status", "bck", "lastchg", "check_status", "last_chk")
 NODES = ("redis1", "redis2", "redis3")
 
 
@@ -30,8 +27,9 @@ def status_page(
     master: str = "",
     silent: tuple[str, ...] = (),
     unreachable: tuple[str, ...] = (),
+    **more: Any,
 ) -> str:
-    """Return a status page as HAProxy writes it.
+    """Return the answer of a proxy's status port.
 
     Args:
         votes: the node that each Sentinel names.
@@ -39,26 +37,22 @@ def status_page(
         master: the node that gets the clients.
         silent: the Sentinels that do not answer.
         unreachable: the nodes whose Redis accepts no connection.
+        more: `is_ready`, and `former` with the seconds since nodes lost the clients.
     """
-    text = io.StringIO()
-    rows = csv.writer(text)
-    rows.writerow(COLUMNS)
-    rows.writerow(("clients", "FRONTEND", "OPEN", "", "", "", ""))
-    for node in NODES:
-        rows.writerow(("redis", node, "UP" if node == master else "DOWN", "0", "75", "", ""))
-    for server in ("hold", "hold_2"):
-        rows.writerow(("redis", server, "UP", "0", "80", "L7OK", ""))
-    for node in NODES:
-        status, check = ("UP", "L7OK") if node in (master, *writable) else ("DOWN", "L7RSP")
-        check = "* L4TOUT" if node in unreachable else check
-        rows.writerow((f"master_{node}", node, status, "0", "9", check, ""))
-    for sentinel in votes:
-        status, check = ("DOWN", "* L4CON") if sentinel in silent else ("UP", "L7OK")
-        rows.writerow((f"sentinel_{sentinel}", sentinel, status, "0", "9", check, ""))
-        rows.writerow((f"sentinel_{sentinel}", "BACKEND", status, "0", "9", "", ""))
     named = [vote for sentinel, vote in votes.items() if sentinel not in silent]
-    counts = " ".join(f"{node}={named.count(node)}" for node in NODES)
-    return f"redis-votes: {counts}\n{text.getvalue()}"
+    servers = [
+        {
+            "name": node,
+            "is_reachable": node not in unreachable,
+            "is_writable": node in (master, *writable),
+            "votes": named.count(node),
+            "former_master_s": more.get("former", {}).get(node),
+        }
+        for node in NODES
+    ]
+    sentinels = [{"name": name, "is_answering": name not in silent} for name in votes]
+    state = {"master": master or None, "since_s": 75.5, "is_ready": more.get("is_ready", True)}
+    return json.dumps(state | {"servers": servers, "sentinels": sentinels})
 
 
 UNANIMOUS = dict.fromkeys(NODES, "redis1")
@@ -66,18 +60,18 @@ UNANIMOUS = dict.fromkeys(NODES, "redis1")
 
 def test_master_is_the_node_that_gets_the_clients() -> None:
     status = run_php("status.php", status_page(UNANIMOUS, ("redis1",), "redis1"))
-    assert (status["master"], status["for"]) == ("redis1", 75)
+    assert (status["master"], status["for"]) == ("redis1", 75.5)
     assert status["sentinels"] == {"all": 3, "majority": 2, "answering": 3, "agreeing": 3}
 
 
 @pytest.mark.parametrize(
     ("page", "is_asked"),
     [
-        (status_page(UNANIMOUS) + "starting,checks,UP,0,0,,\n", True),
+        (status_page(UNANIMOUS, is_ready=False), True),
         (status_page(UNANIMOUS, ("redis1",)), True),
-        (status_page(UNANIMOUS, ("redis2",)) + "starting,checks,DOWN,0,0,,\n", False),
+        (status_page(UNANIMOUS, ("redis2",)), False),
     ],
-    ids=["after a reload", "before the last check", "without a master"],
+    ids=["after a start", "before the last check", "without a master"],
 )
 def test_page_waits_only_for_a_proxy_that_may_have_a_master(page: str, is_asked: bool) -> None:
     assert run_php("status.php", page)["may_have_master"] is is_asked
@@ -111,7 +105,7 @@ def test_reason_for_a_missing_master(reason: str) -> None:
     assert run_php("status.php", REASONS[reason])["reason"] == reason
 
 
-@pytest.mark.parametrize("text", ["", "<html>", "# pxname,svname\nclients,FRONTEND\n"])
+@pytest.mark.parametrize("text", ["", "<html>", "7", '{"servers": []}'])
 def test_other_text_is_no_status(text: str) -> None:
     assert run_php("status.php", text) is None
 
@@ -119,7 +113,7 @@ def test_other_text_is_no_status(text: str) -> None:
 def test_state_without_proxy_and_redis_has_a_reason(tmp_path: Path) -> None:
     redis = {"address": "127.0.0.1", "port": 1, "password": "a-password", "database": 1}
     (tmp_path / "sessions.json").write_text(json.dumps(redis))
-    page = {"web": "web1", "status": "http://127.0.0.1:1/;csv", "nodes": {}}
+    page = {"web": "web1", "status": "http://127.0.0.1:1/", "nodes": {}}
     (tmp_path / "page.json").write_text(json.dumps(page))
     env = os.environ | {"REDIS_HA_SESSIONS": str(tmp_path / "sessions.json")}
     command = ("php", str(PROJECT / "php" / "public" / "state.php"))
@@ -141,9 +135,9 @@ def test_first_master_is_no_change() -> None:
     assert result == {"list": [{"at": 11.5, "from": "redis1", "to": "redis2"}], "since": 11.5}
 
 
-def test_former_masters_are_the_nodes_that_went_down_after_the_start() -> None:
-    page = status_page(UNANIMOUS, master="redis1").replace("redis2,DOWN,0,75", "redis2,DOWN,0,30")
-    assert run_php("status.php", f"{page}starting,checks,DOWN,0,75,,\n")["former"] == {"redis2": 30}
+def test_former_masters_are_listed_newest_first() -> None:
+    page = status_page(UNANIMOUS, master="redis1", former={"redis2": 30.5, "redis3": 0})
+    assert [*run_php("status.php", page)["former"].items()] == [("redis3", 0), ("redis2", 30.5)]
 
 
 def test_change_that_no_browser_has_watched_is_listed_once() -> None:

@@ -12,7 +12,7 @@ READERS=(awk bash cat cmp cut date dirname env grep head ls paste pwd readlink r
 QUERIES=(
 	'systemctl (is-|show )' 'supervisorctl .* status ' 'apt-get (-s |.* update$)' 'dpkg-query '
 	'rpm (-q|--quiet -q|--eval) ' 'dnf -q (module list|--refresh check-update) ' 'restorecon -Rinv '
-	'mariadb .* --execute (SELECT|SHOW) ' 'haproxy (-c |-v)' 'node --version' '(runuser .*)?php .*typo3-state.php'
+	'mariadb .* --execute (SELECT|SHOW) ' 'node --version' '(runuser .*)?php .*typo3-state.php'
 	'python3 -I -c import (ensurepip$|sys; sys.exit)'
 	'(find|sed|getent|id|lslocks|matchpathcon|selinuxenabled|systemd-detect-virt) '
 )
@@ -31,7 +31,7 @@ setup() {
 	: >"$payload/tools"
 	for name in "${READERS[@]}"; do ln -s "$(type -P "$name")" "$limited"; done
 	for name in find sed; do stub "$name" "exec $(command -v "$name") \"\$@\""; done
-	for name in getent haproxy id lslocks mariadb python3 selinuxenabled; do stub "$name" ''; done
+	for name in getent id lslocks mariadb python3 selinuxenabled; do stub "$name" ''; done
 	stub matchpathcon 'echo "$2"'
 	stub restorecon 'echo "Would relabel"'
 	stub systemd-detect-virt 'exit 1'

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # shellcheck disable=SC1091,SC2034,SC2154,SC2329  # stubs, and sourced code
-# provision/guard/1-provision.sh finds or installs a Python for the guard.
+# provision/common/python.sh finds or installs a Python, here for the guard.
 
 load stubs
 

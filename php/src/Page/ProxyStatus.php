@@ -4,133 +4,66 @@ declare(strict_types=1);
 
 namespace RedisHa\Page;
 
-/** The results of the proxy's health checks, read from its status page. */
+/** What the proxy knows about the servers, read from its status port. */
 final class ProxyStatus
 {
-    // The backends of files/proxy/haproxy.cfg.j2.
-    private const SENTINEL_CHECKS = 'sentinel_';
-    private const MASTER_CHECKS = 'master_';
-    private const CLIENTS = 'redis';
-    private const STARTING = 'starting';
-    private const ANSWERED = ['L7OK', 'L7RSP'];
-    private const HOLD = ['hold', 'hold_2'];
-    private const VOTES = '/^Redis-Votes:(.*)$/mi';
-    private const NO_CONNECTION = 'L4'; // L4CON and L4TOUT
-
     /**
      * @param non-empty-array<string, int> $votes how many Sentinels name each node
      * @param int $all the number of all Sentinels
-     * @param list<string> $answering the Sentinels that answer
+     * @param int $answering the number of those that answer
      * @param list<string> $writable the nodes that report to be master and accept writes
      * @param list<string> $unreachable the nodes whose Redis the proxy cannot connect to
      * @param ?string $master the node that gets the clients' connections
-     * @param ?int $masterForS how long it has done so, in seconds
-     * @param bool $isStarting whether connections wait for the first health checks, as after a reload
-     * @param array<string, int> $formerMasters the seconds since each other node lost the clients, the newest first
+     * @param ?float $masterForS how long it has done so, in seconds
+     * @param bool $isStarting whether connections wait for the first checks after a start
+     * @param array<string, float> $formerMasters the seconds since each other node lost the clients, the newest first
      */
     private function __construct(
         private readonly array $votes,
         private readonly int $all,
-        private readonly array $answering,
+        private readonly int $answering,
         private readonly array $writable,
         private readonly array $unreachable,
         public readonly ?string $master,
-        public readonly ?int $masterForS,
+        public readonly ?float $masterForS,
         private readonly bool $isStarting,
         public readonly array $formerMasters,
     ) {
     }
 
-    /** Request the status page of a proxy; null if it does not answer in time. */
+    /** Request the state of a proxy; null if it does not answer in time. */
     public static function request(string $url, float $timeout): ?self
     {
         $context = stream_context_create(['http' => ['timeout' => $timeout, 'header' => 'Connection: close']]);
-        $page = @fopen($url, 'r', false, $context);
-        if ($page === false) {
-            return null;
-        }
-        $headers = implode("\n", stream_get_meta_data($page)['wrapper_data']);
 
-        return self::parse((string) stream_get_contents($page), $headers);
+        return self::parse((string) @file_get_contents($url, false, $context));
     }
 
-    /** Parse the CSV and the headers of a status page; null if it is not from the proxy of redis-ha. */
-    public static function parse(string $csv, string $headers): ?self
+    /** Parse the JSON of a status port; null if it is not from the proxy of redis-ha. */
+    public static function parse(string $json): ?self
     {
-        $sentinels = $answering = $writable = $unreachable = [];
-        $master = $masterForS = null;
-        $isStarting = false;
-        $rows = [...self::servers($csv)];
-        foreach ($rows as $row) {
-            [$backend, $server] = [$row['# pxname'], $row['svname']];
-            $isUp = str_starts_with($row['status'], 'UP');
-            $check = ltrim($row['check_status'], '* ');
-            if (str_starts_with($backend, self::SENTINEL_CHECKS)) {
-                $sentinels[$backend] = true;
-                if (in_array($check, self::ANSWERED, true)) {
-                    $answering[$backend] = $backend;
-                }
-            } elseif (str_starts_with($backend, self::MASTER_CHECKS)) {
-                if ($isUp) {
-                    $writable[] = $server;
-                }
-                if (str_starts_with($check, self::NO_CONNECTION)) {
-                    $unreachable[] = $server;
-                }
-            } elseif ($backend === self::CLIENTS && $row['status'] !== 'DOWN' && !in_array($server, self::HOLD, true)) {
-                [$master, $masterForS] = [$server, (int) $row['lastchg']];
-            } elseif ($backend === self::STARTING) {
-                $isStarting = $isUp;
-            }
-        }
-
-        $votes = self::votes($headers);
-        if ($votes === [] || $sentinels === []) {
+        $state = json_decode($json, true);
+        if (!is_array($state) || empty($state['servers']) || empty($state['sentinels'])) {
             return null;
         }
-        $former = array_intersect_key(self::formerMasters($rows), $votes);
+        $servers = static fn (string $field): array => array_column($state['servers'], $field, 'name');
+        $former = array_filter($servers('former_master_s'), 'is_numeric');
+        asort($former);
 
         return new self(
-            $votes,
-            count($sentinels),
-            array_values($answering),
-            $writable,
-            $unreachable,
-            $master,
-            $masterForS,
-            $isStarting,
-            $former,
+            $servers('votes'),
+            count($state['sentinels']),
+            count(array_filter(array_column($state['sentinels'], 'is_answering'))),
+            array_keys($servers('is_writable'), true, true),
+            array_keys($servers('is_reachable'), false, true),
+            $state['master'],
+            $state['master'] === null ? null : $state['since_s'],
+            !$state['is_ready'],
+            array_diff_key($former, [$state['master'] ?? '' => true]),
         );
     }
 
-    /** @return array<string, int> */
-    private static function votes(string $headers): array
-    {
-        preg_match(self::VOTES, $headers, $header);
-        preg_match_all('/(\S+)=(\d*)/', $header[1] ?? '', $pairs);
-
-        return array_combine($pairs[1], array_map('intval', $pairs[2]));
-    }
-
-    /**
-     * @param list<array<string, string>> $rows
-     * @return array<string, int> nodes that never had the clients have been down since the first checks
-     */
-    private static function formerMasters(array $rows): array
-    {
-        $runsForS = (int) (array_column($rows, 'lastchg', '# pxname')[self::STARTING] ?? 0);
-        $former = [];
-        foreach ($rows as $row) {
-            if ($row['# pxname'] === self::CLIENTS && $row['status'] === 'DOWN' && (int) $row['lastchg'] < $runsForS) {
-                $former[$row['svname']] = (int) $row['lastchg'];
-            }
-        }
-        asort($former);
-
-        return $former;
-    }
-
-    /** Return whether a new connection may reach a master, now or as soon as the health checks have ended. */
+    /** Return whether a new connection may reach a master, now or as soon as the first checks have ended. */
     public function mayHaveMaster(): bool
     {
         $isNamed = fn (string $node): bool => ($this->votes[$node] ?? 0) >= $this->majority();
@@ -148,7 +81,7 @@ final class ProxyStatus
         return [
             'all' => $this->all,
             'majority' => $this->majority(),
-            'answering' => count($this->answering),
+            'answering' => $this->answering,
             'agreeing' => max($this->votes),
         ];
     }
@@ -164,7 +97,7 @@ final class ProxyStatus
         $votes = array_map(fn (string $name): string => "{$counts[$name]} of {$all} name {$name}", array_keys($counts));
 
         return match (true) {
-            count($this->answering) < $this->majority() => $this->noMajority(),
+            $this->answering < $this->majority() => $this->noMajority(),
             $node === null => 'The Sentinels name a node that the proxy does not know.',
             !$isChosen => 'The Sentinels do not agree yet: ' . implode(', ', $votes) . '.',
             in_array($node, $this->unreachable, true) =>
@@ -177,10 +110,9 @@ final class ProxyStatus
 
     private function noMajority(): string
     {
-        $answering = count($this->answering);
-        $verb = $answering === 1 ? 'answers' : 'answer';
+        $verb = $this->answering === 1 ? 'answers' : 'answer';
 
-        return "No majority of Sentinels is left: {$answering} of {$this->all} {$verb} this node, "
+        return "No majority of Sentinels is left: {$this->answering} of {$this->all} {$verb} this node, "
             . "{$this->majority()} have to agree. Until then the proxy has no master. "
             . 'The task `status` shows what helps.';
     }
@@ -188,24 +120,5 @@ final class ProxyStatus
     private function majority(): int
     {
         return intdiv($this->all, 2) + 1;
-    }
-
-    /** @return iterable<array<string, string>> the rows of servers, without those of frontends and backends */
-    private static function servers(string $csv): iterable
-    {
-        $stream = fopen('php://memory', 'w+');
-        fwrite($stream, $csv);
-        rewind($stream);
-        $columns = fgetcsv($stream, null, ',', '"', '') ?: [];
-        while ($values = fgetcsv($stream, null, ',', '"', '')) {
-            if (count($values) !== count($columns)) {
-                continue;
-            }
-            $row = array_combine($columns, array_map('strval', $values));
-            if (isset($row['svname']) && !in_array($row['svname'], ['FRONTEND', 'BACKEND'], true)) {
-                yield $row;
-            }
-        }
-        fclose($stream);
     }
 }

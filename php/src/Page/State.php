@@ -9,7 +9,7 @@ final class State
 {
     public const MASTER_TIMEOUT_S = 1.2;
     private const STATUS_TIMEOUT_S = 0.3;
-    private const NO_ANSWER = 'No master answers through the proxy, and the proxy’s status page does not answer.';
+    private const NO_ANSWER = 'No master answers through the proxy, and the proxy’s status port does not answer.';
 
     private function __construct(private readonly int $status, private readonly array $body)
     {
@@ -36,7 +36,7 @@ final class State
             return self::unavailable($settings, $proxy, $master, $reason);
         }
         $since = $proxy?->master === $master->name ? round($now - $proxy->masterForS, 3) : null;
-        $former = $since === null ? [] : array_map(static fn (int $s): float => $now - $s, $proxy->formerMasters);
+        $former = $since === null ? [] : array_map(static fn (float $s): float => $now - $s, $proxy->formerMasters);
         MasterChanges::record($master->name, $now, $since, $former);
 
         return new self(200, [

@@ -1,1 +1,1 @@
-"""HAProxy: an address that always leads to the master."""
+"""The role `proxy`: it installs and watches the program in `redis_ha.proxy`."""

@@ -1,28 +1,31 @@
-"""HAProxy: an address that always leads to the master, for clients without Sentinel support."""
+"""The proxy: an address that always leads to the master, for clients without Sentinel support."""
 
 from collections.abc import Iterator
 from dataclasses import replace
 from ipaddress import ip_address
+from pathlib import Path
 from typing import Annotated, Any
 
 from pydantic import AfterValidator, Field
 
 from redis_ha import roles
-from redis_ha.guard.config import DEFAULT_DRAIN_MS
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, copies, unit
-from redis_ha.roles.layout import DEFAULT_LAYOUT
-from redis_ha.roles.process import Process, Program
+from redis_ha.roles.guard import LOCAL_PYTHON
+from redis_ha.roles.layout import DEFAULT_LAYOUT, PROXY_CONFIG
+from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.templates import PROJECT
-from redis_ha.tool import Tool
 from redis_ha.values import PORTS, Contradiction, Port, table
 
 NAME = roles.PROXY
 ACCOUNT = DEFAULT_LAYOUT.proxy_account
-CONFIG = f"{DEFAULT_LAYOUT.proxy_config}/haproxy.cfg"
+CONFIG = PROXY_CONFIG
 FORMER_CONFIG = f"{CONFIG}.former"
 """provision/proxy/2-configure.sh keeps the running file here, until the new one has worked."""
+FOLDER = f"{DEFAULT_LAYOUT.scripts}/proxy"
+PROGRAM = f"{FOLDER}/redis-proxy"
+MODULES = ("proxy/*.py", "guard/*.py")
 STATUS = f"{DEFAULT_LAYOUT.scripts}/proxy-status.sh"
 HANDLER = f"{DEFAULT_LAYOUT.scripts}/php-sessions"
 HANDLER_SOURCES = (
@@ -30,6 +33,12 @@ HANDLER_SOURCES = (
     *(f"sentinel/src/{name}.php" for name in ("Deadline", "Memory", "Secret", "System")),
 )
 """The files of `php/` that the session handler needs behind the proxy."""
+TROUBLES = (
+    StartProblem(
+        "cannot listen on", "free that port, or change `proxy.port` or `proxy.status_port`"
+    ),
+    StartProblem("open files", "lower `proxy.max_connections`, or raise the limit of open files"),
+)
 
 
 def _one_address(text: str) -> str:
@@ -60,17 +69,19 @@ class Proxy:
     """An additional address for that port, such as a container bridge. Anyone who can reach it
     can try to log in, without TLS."""
     status_port: Port = 8404
-    """The port of the status page."""
+    """The port on which it reports its state as JSON."""
     check_port: Port = 18410
     """Has no effect."""
     max_connections: Annotated[int, Field(ge=10, le=100_000)] = 1000
     """The maximum number of client connections, including those that wait for a master."""
     idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
     """Closes idle connections after this many seconds, including subscribers and blocking
-    commands. Without it, they stay open for 24 days, which is HAProxy's longest timeout."""
-    drain_ms: Annotated[int, Field(ge=0, le=2000)] = DEFAULT_DRAIN_MS
-    """How long requests in progress get to finish before a planned change of master. New
-    connections wait meanwhile, so their timeout must be longer."""
+    commands. Without it, they stay open."""
+    confirm_writes: bool = True
+    """Whether the reply to a write waits until `redis.min_replicas_to_write` replicas have it.
+    Without that, writes are faster, and a failover can lose some. Turn it off only for caches."""
+    drain_ms: Annotated[int, Field(ge=0, le=2000)] = 250
+    """Has no effect."""
     php_sessions: bool = False
     """Installs redis-ha's session handler beside each proxy, for your own PHP sites."""
 
@@ -94,9 +105,11 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
             port_key="proxy.port",
             other_ports=((topology.table(Proxy).status_port, "proxy.status_port"),),
             config=config,
+            troubles=TROUBLES,
             program=Program(
-                ("haproxy", "-W", "-f", f"{{root}}{config}"),
-                ready_s=0,  # its status page is read after the start
+                (f"{{root}}{topology.layout.path(PROGRAM)}", f"{{root}}{config}"),
+                wrapper=LOCAL_PYTHON,
+                ready_s=0,  # its status is read after the start
             ),
         ),
     )
@@ -120,7 +133,9 @@ ROLE = Role(
     after=("redis", "sentinel"),
     processes=processes,
     files=(
-        File("proxy/haproxy.cfg.j2", CONFIG, mode=0o640, group=ACCOUNT, then=Then.RELOAD),
+        File("proxy/proxy.json.j2", CONFIG, mode=0o640, group=ACCOUNT, then=Then.RELOAD),
+        *copies(Path(roles.__file__).parents[1], MODULES, f"{FOLDER}/redis_ha", then=Then.RELOAD),
+        File("proxy/redis-proxy", PROGRAM, mode=0o755, then=Then.RELOAD),
         File("proxy/status.sh", STATUS, mode=0o755),
         unit("proxy/redis-proxy.service.j2"),
         *_handler_files(),
@@ -128,7 +143,6 @@ ROLE = Role(
     prepare=("provision/proxy/1-provision.sh",),
     in_image=True,
     configure="provision/proxy/2-configure.sh",
-    tools=(Tool("haproxy", (), "the proxy on the local provider", "apt-get install haproxy"),),
     optional="proxy",
     connections=lambda _: (
         Connection("redis", "proxy"),

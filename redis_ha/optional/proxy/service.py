@@ -1,10 +1,8 @@
-"""HAProxy while it runs: the master it forwards to, and how long it holds connections."""
+"""The proxy while it runs: the master it forwards to, and whether it confirms writes."""
 
-import csv
-import re
+import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from itertools import takewhile
+from dataclasses import dataclass, field
 from math import ceil
 from typing import Any
 
@@ -13,10 +11,10 @@ from redis_ha.cluster.judging.processes import DETAIL, HEALTH, ProcessHealth
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CommandFailed, Diagnosis, NotStarted, RedisHaError
 from redis_ha.inventory import Inventory
-from redis_ha.nodes import Node, loopback, start_failure
+from redis_ha.nodes import Node, loopback
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.tls import Tls
-from redis_ha.optional.proxy.role import CONFIG, NAME, STATUS, Proxy
+from redis_ha.optional.proxy import haproxy
+from redis_ha.optional.proxy.role import CONFIG, NAME, STATUS, TROUBLES, Proxy
 from redis_ha.places import CMD
 from redis_ha.proc import LATE
 from redis_ha.text import endpoint
@@ -34,38 +32,18 @@ SHORT_OUTAGE_S = 2
 """A proxy that reaches the master again within this time has no problem."""
 READY_S = 60
 """The time for the first checks of a proxy on a busy machine."""
-HOLD = ("hold", "hold_2")
-"""The servers of the backend `redis` that keep connections waiting."""
-ALERT = re.compile(
-    r"\[ALERT\] +\(\d+\) : (?:\[.*?\] )?(?!.*(?:Some protocols|[wW]orker|exit-on|no server))(.+)"
-)
-"""An error in HAProxy's log, except those that only follow from another."""
-FIXES = {
-    "cannot bind": "free that port, or change `proxy.port` or `proxy.status_port`",
-    "FD limit": "lower `proxy.max_connections`, or raise the limit of open files",
-}
-
-TLS_SUFFIX = "_tls"
-"""During a change to TLS or back the proxy has two entries for each server. The one with TLS has
-this suffix."""
-SLOW_SUFFIX = "_slow"
-"""Each Redis and Sentinel has a second entry, whose check waits longer for the handshake."""
-
-
-def kinds(tls: Tls) -> list[dict[str, Any]]:
-    """Return the kinds of connections to each server, for the configuration."""
-    if tls.is_changing:
-        return [{"suffix": "", "tls": False}, {"suffix": TLS_SUFFIX, "tls": True}]
-    return [{"suffix": "", "tls": tls.is_used}]
+REJECTIONS = ("WRONGPASS", "NOAUTH", "NOPERM")
+REFUSAL_S = 2
+"""An error that has lasted this long is not left over from an earlier reload."""
 
 
 @dataclass(frozen=True)
 class ProxyStatus:
-    """The state of a proxy, from its status page.
+    """The state of a proxy, from its status port.
 
     Args:
         master: the node to which it forwards connections, None for no node.
-        since_s: the seconds since `master` changed, or was late.
+        since_s: the seconds since `master` changed.
         connections: the open client connections, including those that wait for a master.
         votes: the number of Sentinels that report each node as master.
         writable: the nodes that are masters and accept writes.
@@ -74,7 +52,11 @@ class ProxyStatus:
         unreachable_sentinels: the number of Sentinels to which it cannot connect.
         is_late: the master's reply is overdue, so new connections wait.
         is_outdated: the file has changed since it loaded its configuration.
-        runs_old_program: HAProxy has been replaced on disk since then.
+        runs_old_program: its files or its Python have been replaced on disk since then.
+        config_error: why it has refused its last reload.
+        confirms: the reply to a write waits for the replicas.
+        confirmation_error: why the master does not let it confirm writes.
+        errors: the last error of each Redis or Sentinel that has one.
     """
 
     master: str | None
@@ -88,10 +70,15 @@ class ProxyStatus:
     is_late: bool = False
     is_outdated: bool = False
     runs_old_program: bool = False
+    config_error: str | None = None
+    confirms: bool = True
+    confirmation_error: str | None = None
+    errors: Mapping[str, str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         target = f"{self.master or 'no node'}{' (late)' if self.is_late else ''}"
-        return f"to {target} for {self.since_s} s, {self.connections} connections"
+        writes = "confirms writes" if self.confirms else "does not confirm writes"
+        return f"to {target} for {self.since_s} s, {self.connections} connections, {writes}"
 
 
 @HEALTH.offer
@@ -105,9 +92,20 @@ def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHea
             timeout_s=SHORT_OUTAGE_S,
         )
     except RedisHaError as error:
+        if haproxy.is_on(node):
+            return _tell_haproxy(environment, node, snapshot)
         return ProcessHealth(address, f"{node.name}: the state of the proxy is unknown: {error}")
     reason = problem(status, snapshot, environment.topology)
     return ProcessHealth(f"{address} {status}", f"{node.name}: {reason}" if reason else None)
+
+
+def _tell_haproxy(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHealth:
+    port = environment.topology.table(Proxy).status_port
+    master = haproxy.read_master(node, port, STATUS_TIMEOUT_S)
+    state = f"to {master or 'no node'}, does not confirm writes until `{CMD} up` replaces HAProxy"
+    is_working = master and master == snapshot.named_master()
+    reason = f"{node.name}: HAProxy does not report the master; `{CMD} up` replaces it"
+    return ProcessHealth(f"{detail(environment, node)} {state}", None if is_working else reason)
 
 
 def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str | None:
@@ -119,13 +117,29 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
         )
     master = snapshot.named_master()
     if status.master is None or _is_cut_off(status, snapshot):
-        reason = _connection_problem(status, snapshot, topology) or _vote_problem(status, topology)
+        reason = _connection_problem(status, snapshot, topology) or _login_problem(status)
+        reason = reason or _vote_problem(status, topology)
         return f"the proxy has no master: {reason}"
     if status.master != master:
         return (
             f"the proxy forwards to {status.master}, but the Sentinels report "
             f"{master or 'no master'}"
         )
+    if status.confirmation_error:
+        return (
+            f"the proxy cannot confirm writes, so they get no reply: {master} answers "
+            f"`{status.confirmation_error}`; `{CMD} up` restores its rights, or prints them"
+        )
+    if status.config_error:
+        return f"the proxy has refused its last reload: {status.config_error}"
+    return None
+
+
+def _login_problem(status: ProxyStatus) -> str | None:
+    """Return the first server that rejects the proxy's login, or one of its commands."""
+    for server, error in status.errors.items():
+        if error.startswith(REJECTIONS):
+            return f"{server} answers `{error}`; `{CMD} up` restores the proxy's login"
     return None
 
 
@@ -189,11 +203,11 @@ def read_status(environment: Environment, node: Node) -> ProxyStatus:
     """Return the state of a node's proxy.
 
     Raises:
-        RedisHaError: the node or the status page does not respond.
+        RedisHaError: the node or the status port does not respond.
     """
     port = str(environment.topology.table(Proxy).status_port)
     command = ("bash", node.path(STATUS), address(node), port, node.path(CONFIG))
-    return parse_status(node.run(*command, timeout_s=STATUS_TIMEOUT_S).stdout.splitlines())
+    return parse_status(node.run(*command, sudo=True, timeout_s=STATUS_TIMEOUT_S).stdout)
 
 
 def wait_ready(environment: Environment, node: Node) -> None:
@@ -202,113 +216,74 @@ def wait_ready(environment: Environment, node: Node) -> None:
     It may have found no master.
 
     Raises:
-        NotStarted: the proxy is not running, or its old worker continues.
+        NotStarted: the proxy is not running, or refuses its configuration.
         TimedOut: the checks do not finish.
     """
-    refused_s = now_s() + STATUS_TIMEOUT_S
+    start_s = now_s()
 
     def obstacle() -> str:
         try:
             status = read_status(environment, node)
         except RedisHaError as error:
             if not node.units.is_active(NAME):
-                reason = _refusal(node, "the proxy is not running") or node.why_down(NAME)
-                raise NotStarted(reason) from error
+                raise NotStarted(node.why_down(NAME)) from error
             if isinstance(error, CommandFailed) and error.status == LATE:
-                return f"its status page did not answer within {STATUS_TIMEOUT_S} s"
-            return unless_refused(str(error))
-        if status.is_outdated:
-            return unless_refused("it runs with its previous configuration")
+                return f"its status port did not answer within {STATUS_TIMEOUT_S} s"
+            return str(error)
+        if status.config_error and now_s() - start_s >= REFUSAL_S:
+            raise NotStarted(_refusal(node, status.config_error))
+        # Without a reload, an updated Python waits for `upgrade`.
+        is_changing = status.runs_old_program and now_s() - start_s < STATUS_TIMEOUT_S
+        if status.is_outdated or status.config_error or is_changing:
+            return "it runs with its previous files"
         return "" if status.is_ready else "its first checks are still running"
-
-    def unless_refused(seen: str) -> str:
-        problem = "the proxy does not work with its new configuration"
-        if now_s() >= refused_s and (reason := _refusal(node, problem)):
-            raise NotStarted(reason)
-        return seen
 
     what = f"{node.name}: the proxy has loaded its new configuration and checked all servers"
     wait_until(obstacle, accept=lambda seen: not seen, what=what, timeout_s=READY_S)
 
 
-def _refusal(node: Node, problem: str) -> Diagnosis | None:
-    """Return a problem with the last error in HAProxy's log, None if the log has none."""
-    command = node.units.log_command(NAME, start_failure.LINES, follow=False)
-    if not (alerts := ALERT.findall(node.run(*command, check=False).stdout)):
-        return None
-    fix = next((fix for words, fix in FIXES.items() if words in alerts[-1]), "")
-    return Diagnosis(f"{problem}, HAProxy says: {alerts[-1].rstrip('.')}", node=node.name, fix=fix)
+def _refusal(node: Node, reason: str) -> Diagnosis:
+    fixes = (trouble.fix_for(reason, {}) for trouble in TROUBLES)
+    problem = f"the proxy refuses its new configuration: {reason}"
+    return Diagnosis(problem, node=node.name, fix=next(filter(None, fixes), ""))
 
 
-Rows = Mapping[tuple[str, str], Mapping[str, str]]
-"""The rows of a status page by backend and server."""
-
-
-def parse_status(lines: Iterable[str]) -> ProxyStatus:
+def parse_status(output: str) -> ProxyStatus:
     """Return the state of a proxy from the output of files/proxy/status.sh.
 
     Raises:
-        RedisHaError: it is another page.
+        RedisHaError: another program has answered.
     """
-    lines = list(lines)
-    head = list(takewhile(lambda line: not line.startswith("# "), lines))
-    table = csv.DictReader(line.removeprefix("# ") for line in lines[len(head) :])
+    digest, _, answer = output.partition("\n")
     try:
-        return _status({(row["pxname"], row["svname"]): row for row in table}, head)
-    except (KeyError, ValueError):
-        raise RedisHaError("its status page is not HAProxy's") from None
+        return _status(json.loads(answer), digest)
+    except (KeyError, TypeError, ValueError):
+        raise RedisHaError("another program answers on its status port") from None
 
 
-def _status(rows: Rows, head: list[str]) -> ProxyStatus:
-    names = [
-        name for backend, name in rows if backend == "redis" and name not in (*HOLD, "BACKEND")
-    ]
-    masters = [name for name in names if rows["redis", name]["status"] != "DOWN"]
-    first_checks = rows["starting", "checks"]
-    has_started = first_checks["status"] == "DOWN" and int(first_checks["lastchg"]) > 0
-    # Up to 0.5.0 the script printed only the page, which had a backend `named_…` for each node.
-    votes = {node: len(_servers_up(rows, f"named_{node}")) for node in map(_node_of, names)}
-    votes |= {node: int(count) for node, count in re.findall(r"(\S+)=(\d+)", " ".join(head))}
+def _status(state: Mapping[str, Any], digest: str) -> ProxyStatus:
+    servers, sentinels = state["servers"], state["sentinels"]
     return ProxyStatus(
-        master=_node_of(masters[0]) if masters else None,
-        since_s=min(int(rows["redis", name]["lastchg"]) for name in masters or names),
-        connections=int(rows["clients", "FRONTEND"]["scur"]),
-        votes={name: count for name, count in votes.items() if count},
-        writable=frozenset(_node_of(name) for name in names if _servers_up(rows, f"master_{name}")),
-        is_ready=has_started or (bool(masters) and first_checks["status"] == "DOWN"),
-        unreachable=_unreachable(rows, "master_"),
-        unreachable_sentinels=len(_unreachable(rows, "sentinel_", "named_")),
-        is_late=bool(masters) and not {*masters} & {*_servers_up(rows, "redis")},
-        is_outdated="file older" in head,
-        runs_old_program="program older" in head,
+        master=state["master"],
+        since_s=int(state["since_s"]),
+        connections=state["connections"],
+        votes={server["name"]: server["votes"] for server in servers if server["votes"]},
+        writable=frozenset(server["name"] for server in servers if server["is_writable"]),
+        is_ready=state["is_ready"],
+        unreachable=frozenset(server["name"] for server in servers if not server["is_reachable"]),
+        unreachable_sentinels=sum(not sentinel["is_reachable"] for sentinel in sentinels),
+        is_late=state["is_late"],
+        is_outdated=state["config_digest"] != digest,
+        runs_old_program=state["runs_old_program"],
+        config_error=state["config_error"],
+        confirms=state["confirmation"]["is_on"],
+        confirmation_error=state["confirmation"]["error"],
+        errors=_errors(servers, "") | _errors(sentinels, "the Sentinel on "),
     )
 
 
-def _node_of(server: str) -> str:
-    return server.removesuffix(SLOW_SUFFIX).removesuffix(TLS_SUFFIX)
-
-
-def _servers_up(rows: Rows, name: str) -> list[str]:
-    return [
-        server
-        for (backend, server), row in rows.items()
-        if backend == name and server != "BACKEND" and row["status"].startswith("UP")
-    ]
-
-
-def _unreachable(rows: Rows, *prefixes: str) -> frozenset[str]:
-    """Return the servers to which the slowest check of these backends could not connect (`L4…`).
-
-    A long round trip is enough to fail the quick one. `* ` marks the result of a check that runs
-    again.
-    """
-    return frozenset(
-        _node_of(server)
-        for (backend, server), row in rows.items()
-        if backend.startswith(prefixes)
-        and (backend, server + SLOW_SUFFIX) not in rows
-        and row.get("check_status", "").lstrip("* ").startswith("L4")
-    )
+def _errors(servers: Iterable[Mapping[str, Any]], prefix: str) -> dict[str, str]:
+    return {prefix + server["name"]: server["error"] for server in servers if server["error"]}
 
 
 def grace_s(topology: Inventory) -> float:

@@ -35,6 +35,7 @@ from redis_ha.provision.plan import Stage, Task, optional_roles
 from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles import PROXY, SITE, is_replaced
 from redis_ha.roles.file import File, Then
+from redis_ha.roles.layout import HAPROXY_CONFIG
 from redis_ha.roles.redis import ACCOUNT, CONFIG
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
@@ -198,7 +199,10 @@ def _task(node: Node, store: Store, *, only_ca: bool) -> Task:
     configs = {
         process.name: node.path(process.config) for process in node.processes.of(SENTINEL, PROXY)
     }
-    texts = node.read(node.path(NODE_CA), node.path(NODE_CERTIFICATE), *configs.values())
+    haproxy = node.path(HAPROXY_CONFIG)
+    texts = node.read(node.path(NODE_CA), node.path(NODE_CERTIFICATE), haproxy, *configs.values())
+    if PROXY in configs and texts[haproxy]:
+        configs[PROXY] = haproxy
     names = [
         name for name, path in configs.items() if node.layout.path(NODE_CA) in (texts[path] or "")
     ]

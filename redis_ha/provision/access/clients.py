@@ -1,5 +1,6 @@
 """Find the clients that redis-ha does not configure, which a change of TLS could lock out."""
 
+import re
 from collections.abc import Mapping
 
 from redis_ha import roles
@@ -13,6 +14,8 @@ from redis_ha.provision.application_servers import LOGINS
 from redis_ha.roles import users
 
 INTERNAL_USERS = (users.GUARD, users.SENTINEL, users.REPLICA)
+PROXY_PROCESS = re.compile(r'\(\("(redis-proxy|haproxy)",')
+"""The proxy in the output of `ss`. `up` asks before it replaces an earlier release's HAProxy."""
 Clients = dict[str, Mapping[str, str]]
 """Entries of CLIENT LIST, by the client's address and port."""
 
@@ -50,7 +53,7 @@ def _direct(environment: Environment, node: Node, clients: Clients) -> set[str]:
         if not _is_service(environment, node, entry["user"])
     }
     if sources and roles.PROXY in node.spec.roles:
-        return sources - _proxy_sockets(node)
+        return sources - proxy_sockets(node)
     return sources
 
 
@@ -68,10 +71,10 @@ def _is_service(environment: Environment, node: Node, user: str) -> bool:
     )
 
 
-def _proxy_sockets(node: Node) -> set[str]:
-    """Return the local address and port of HAProxy's connections; none if they are unknown."""
+def proxy_sockets(node: Node) -> set[str]:
+    """Return the local address and port of the proxy's connections; none if they are unknown."""
     try:
         lines = node.run("ss", "--tcp", "--numeric", "--processes", sudo=True).stdout.splitlines()
     except (CommandFailed, Unreachable):
         return set()
-    return {line.split()[3] for line in lines if '(("haproxy",' in line}
+    return {line.split()[3] for line in lines if PROXY_PROCESS.search(line)}

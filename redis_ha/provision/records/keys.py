@@ -142,6 +142,7 @@ RULES: Mapping[str, Rule] = {
     "proxy.check_port": SHOWN,
     "proxy.max_connections": SHOWN,
     "proxy.idle_timeout_s": SHOWN,
+    "proxy.confirm_writes": SHOWN,
     "proxy.drain_ms": SHOWN,
     "proxy.php_sessions": SHOWN,
     "web.port": SHOWN,

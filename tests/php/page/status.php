@@ -1,6 +1,6 @@
 <?php
 
-/* Parses the status page of a proxy from standard input, after one line of headers, and prints the result. */
+/* Parses the state of a proxy from standard input, and prints the result. */
 
 declare(strict_types=1);
 
@@ -8,8 +8,7 @@ use RedisHa\Page\ProxyStatus;
 
 require dirname(__DIR__, 3) . '/php/autoload.php';
 
-[$headers, $csv] = explode("\n", (string) stream_get_contents(STDIN), 2) + ['', ''];
-$status = ProxyStatus::parse($csv, $headers);
+$status = ProxyStatus::parse((string) stream_get_contents(STDIN));
 echo json_encode($status === null ? null : [
     'master' => $status->master,
     'for' => $status->masterForS,

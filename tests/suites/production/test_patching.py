@@ -65,7 +65,7 @@ def nodes(machines, *names):
 def processes(node):
     """Return the command line of each Redis, Sentinel, guard and proxy, by process ID."""
     lines = node.run("ps", "-eo", "pid=,args=").stdout
-    return dict(re.findall(r"(?m)^ *(\d+) (.*(?:redis-s|redis-guard|haproxy).*)", lines))
+    return dict(re.findall(r"(?m)^ *(\d+) (.*(?:redis-s|redis-guard|redis-proxy).*)", lines))
 
 
 def old_programs(machines):
@@ -73,7 +73,7 @@ def old_programs(machines):
     old = []
     for node in nodes(machines, *SERVERS, JUMP):
         for pid, line in processes(node).items():
-            if program := re.match(r"/usr/s?bin/(redis-\w+|haproxy)", line):
+            if program := re.match(r"/usr/s?bin/redis-\w+", line):
                 stat = ("stat", "-Lc", "%i", program[0], f"/proc/{pid}/exe")  # it may have ended
                 inodes = {*node.run(*stat, sudo=True, check=False).stdout.split()}
                 old += [line] if len(inodes) > 1 else []
@@ -108,12 +108,24 @@ def test_upgrade_reaches_both_sets_and_names_a_hold(machines, operator):
     assert (versions(machines), old_programs(machines)) == (["ha1"] * 3, [])
 
 
-def test_update_of_haproxy_reaches_both_proxies(machines, operator):
-    machines.jump.run("apt-get", "-qq", "reinstall", "haproxy", sudo=True, timeout_s=300)
+def test_update_of_python_reaches_both_proxies(machines, operator):
+    def pythons():
+        """Return the inode of the executable of each proxy, by process ID."""
+        pids = (pid for pid, line in processes(machines.jump).items() if "redis-proxy" in line)
+        return {pid: inode(f"/proc/{pid}/exe") for pid in pids}
+
+    def inode(path):
+        return machines.jump.run("stat", "-Lc", "%i", path, sudo=True).stdout
+
+    program = machines.jump.run("realpath", "/usr/bin/python3").stdout.strip()
+    package = f"{program.rpartition('/')[2]}-minimal"
+    machines.jump.run("apt-get", "-qq", "reinstall", package, sudo=True, timeout_s=300)
+    before = pythons()
+    assert len(before) == len(SETS)
+    assert inode(program) not in before.values()
     for name in SETS:
-        assert old_programs(machines)
         follow(operator, f"./inv status --inventory {name}")
-    wait_until(lambda: not old_programs(machines), what="the old workers have ended", timeout_s=10)
+    assert pythons() == dict.fromkeys(before, inode(program))
 
 
 def test_maintenance_begins_and_ends_in_both_sets(operator):

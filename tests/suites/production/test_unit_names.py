@@ -105,13 +105,12 @@ def test_disabled_redis_starts_held(inv: Inv, machines: Machines) -> None:
     assert unit_findings(inv) == set()
 
 
-def test_up_fails_without_the_package_of_the_proxy(inv: Inv, machines: Machines) -> None:
+def test_proxy_needs_no_repository(inv: Inv, machines: Machines) -> None:
     shell(machines, 1, "rm -rf /etc/apt/sources.list* /var/lib/apt/lists/*")
     text = inv.inventory.read_text().replace('"redis"]', '"redis", "proxy"]', 1)
     inv.inventory.write_text(f"{text}\n[proxy]\nport = 6380\n")
-    result = inv("up")
-    assert result.status == 1, result.err
-    assert "provision.proxy" in result.error
+    succeeded(inv("up"))
+    assert shell(machines, 1, "systemctl is-active redis-proxy") == "active"
 
 
 def test_purge_removes_the_drop_ins(inv: Inv, machines: Machines) -> None:

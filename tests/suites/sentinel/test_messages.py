@@ -87,11 +87,11 @@ def master(nodes, database=0):
 
 def test_restart_reload_and_denied_subscription_send_only_heartbeats(nodes, proxy, folder):
     with master(nodes) as client:
-        send(client, "ACL", "SETUSER", "monitor", "-subscribe")
+        send(client, "ACL", "SETUSER", "proxy", "-subscribe")
         proxy.restart(PROXY)
         pause_until(now_s() + 55)
-        send(client, "ACL", "SETUSER", "monitor", "+subscribe")
-    os.kill(proxy.pid(PROXY), signal.SIGUSR2)
+        send(client, "ACL", "SETUSER", "proxy", "+subscribe")
+    os.kill(proxy.pid(PROXY), signal.SIGHUP)
     pause_until(now_s() + 50)
     assert "proxy" not in (folder / "sent").read_text()
     assert (folder / "beats").read_text().count("beat") in (2, 3)

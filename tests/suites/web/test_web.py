@@ -477,7 +477,4 @@ def test_all_services_start_after_a_reboot(running: Environment, node: Node, bas
         timeout_s=30,
     )
     assert load(f"{base}/")[0] == 200
-    distribution_units = node.run(
-        "systemctl", "is-active", "nginx.service", "haproxy.service", check=False
-    )
-    assert distribution_units.stdout.split() == ["inactive", "inactive"]
+    assert node.run("systemctl", "is-active", "nginx.service", check=False).stdout == "inactive\n"

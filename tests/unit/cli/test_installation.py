@@ -19,8 +19,8 @@ def _bare_machine(tmp_path, monkeypatch):
 
 def test_advice_for_one_service_covers_all(tmp_path):
     sentence, line, up = installation.advice(folders(tmp_path), ["console"])
-    assert "for the console, the proxy and the site." in sentence
-    assert line.endswith(f"{INSTALL} haproxy nginx-light nodejs npm php-apcu php-fpm php-redis")
+    assert "for the console and the site." in sentence
+    assert line.endswith(f"{INSTALL} nginx-light nodejs npm php-apcu php-fpm php-redis")
     assert up == "./inv up"
 
 
@@ -29,7 +29,7 @@ def test_advice_for_one_service_covers_all(tmp_path):
     [(0, ["sudo"], "run:", ""), (1000, ["sudo"], "run:", "sudo "), (1000, [], "as root:", "")],
 )
 def test_advice_fits_what_the_machine_has(uid, programs, how, sudo, tmp_path, monkeypatch):
-    for name in ("haproxy", "nginx", "php-fpm", "node", *programs):
+    for name in ("nginx", "php-fpm", "node", *programs):
         program(tmp_path, name, "")
     environment = folders(tmp_path)
     monkeypatch.setattr("os.geteuid", lambda: uid)

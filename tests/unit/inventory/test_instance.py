@@ -72,8 +72,8 @@ def test_units_and_configuration_use_no_default_name(write, tmp_path):
     access = 'access = { tls = true, allow_from = ["192.0.2.0/24"] }\n'
     with opened(write(KEY + access + NODES + APPLICATION), "hosts") as environment:
         export(environment, tmp_path / "out")
-    patterns = ("*.service", "*.conf", "*.cfg", "*.nft", "files/firewall.sh", "layout.sh")
-    names = ("/etc/redis/", "/redis-ha", "/lib/redis ", "redis_ha", "=redis\n", "/redis-proxy")
+    patterns = ("*.service", "*.conf", "proxy.json", "*.nft", "files/firewall.sh", "layout.sh")
+    names = ("/etc/redis/", "/redis-ha", "/lib/redis ", "redis_ha", "=redis\n", "/redis-proxy/")
     for pattern in patterns:
         texts = [path.read_text() for path in (tmp_path / "out").rglob(pattern)]
         assert texts

@@ -52,17 +52,16 @@ def set_passwords(folder: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
 
 
-def test_passwords_reach_all_files_and_the_checks_of_the_proxy(tmp_path: Path) -> None:
+def test_passwords_reach_all_files(tmp_path: Path) -> None:
     folder = tmp_path / "a folder"
     export.export(environment(tmp_path), folder)
-    (folder / "user_monitor.password").write_bytes(b"mine\r\n")
+    (folder / "user_proxy.password").write_bytes(b"mine\r\n")
     assert set_passwords(folder).returncode == 0
     text = "".join(path.read_text() for path in folder.glob("*/*/files/**/*") if path.is_file())
-    assert "user monitor on >mine " in text
-    assert b"$4\r\nmine\r\n".hex() in text
+    assert "user proxy on >mine " in text
+    assert '{"user": "proxy", "password": "mine"}' in text
     assert f"user app on >{(folder / 'user_app.password').read_text()} " in text
     assert "_PASSWORD__" not in text
-    assert b"_PASSWORD__".hex() not in text
 
 
 def test_password_with_a_quote_is_refused_before_any_change(tmp_path: Path) -> None:

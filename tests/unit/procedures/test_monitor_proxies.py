@@ -8,10 +8,10 @@ import pytest
 from redis_ha.guard.drain import LISTENER
 from redis_ha.monitor import reading, symptoms
 from redis_ha.monitor.check import Check, State
-from redis_ha.monitor.proxies import RENEWED_S, TLS_RENEWED_S, Proxies
+from redis_ha.monitor.proxies import RENEWED_S, Proxies
 from redis_ha.monitor.store import Store
 from redis_ha.operations import maintenance
-from redis_ha.optional.proxy.provision import times
+from redis_ha.proxy.notices import RENEWAL_S
 from tests.unit.procedures.steps import finder
 
 pytestmark = pytest.mark.usefixtures("addresses")
@@ -25,7 +25,7 @@ def read(fake, tmp_path):
     """Return a function that starts a new monitor, while proxies have connections of these ages."""
 
     def read(ages_s, inventory=BOTH, flags="P"):
-        fields = {"id": 0, "name": LISTENER, "user": "monitor", "flags": flags}
+        fields = {"id": 0, "name": LISTENER, "user": "proxy", "flags": flags}
         clients = fake.master.clients
         clients[:] = [client for client in clients if client.name != LISTENER]
         clients += [
@@ -69,6 +69,5 @@ def test_maintenance_excuses_only_the_proxy_of_its_node(fake, read):
     assert alerting == [("RedisHaProxyDown", "app2")]
 
 
-@pytest.mark.parametrize(("has_tls", "limit_s"), [(False, RENEWED_S), (True, TLS_RENEWED_S)])
-def test_running_proxy_renews_a_subscription_in_time(fake, has_tls, limit_s):
-    assert min(times(fake.topology, has_tls=has_tls)["listeners_ms"]) / 1000 + 5 <= limit_s
+def test_running_proxy_renews_a_subscription_in_time():
+    assert RENEWAL_S + 4 <= RENEWED_S

@@ -101,7 +101,7 @@ def test_supervisord_conf_has_every_process(
     assert config["group:redis1"]["programs"] == (
         "redis1-redis,redis1-sentinel,redis1-sentinel-26380,redis1-guard"
     )
-    assert not config.has_section("group:web1")
+    assert config["group:web1"]["programs"] == "web1-proxy"
     root = own_state / "two-nodes/local/redis2"
     started = f"/usr/bin/redis-server {root}/etc/redis/redis.conf --replica-priority 0"
     started += " --masteruser held --replicaof 127.0.0.1 0"

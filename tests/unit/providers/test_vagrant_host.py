@@ -277,7 +277,7 @@ def test_enterprise_linux_gets_an_emulated_processor_with_all_of_x86_64_v2() -> 
     assert (description["libvirt"]["cpu_model"], description["cpu_features"]) == ("Nehalem", [])
 
 
-def test_emulated_processor_has_cx16_for_haproxy_only_if_the_kernel_avoids_it() -> None:
+def test_emulated_processor_has_cx16_only_if_the_kernel_avoids_it() -> None:
     assert described(default(), driver="qemu", box=own_box())["cpu_features"] == []
     assert described(default(), driver="qemu", box=BoxImage(OWN_NAME))["cpu_features"] != []
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from redis_ha import inventory, proc, tool
+from redis_ha import inventory
 from redis_ha.cluster.reading import config_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Host, Ssh
@@ -70,13 +70,10 @@ def test_all_roles_support_ipv6_addresses_and_host_names(
     assert not re.search(r"fd00:213::\d+:\d", text), "where does the address end?"
 
 
-@pytest.mark.programs("haproxy")
-def test_haproxy_accepts_ipv6_addresses(tmp_path: Path) -> None:
-    file = tmp_path / "haproxy.cfg"
-    file.write_text(role_files(tmp_path, "fd00:213::{}", "web1")[file.name])
-    assert "bind [fd00:213::21]:6379\n" in file.read_text()
-    assert "server redis1 [fd00:213::11]:6379 weight" in file.read_text()
-    assert proc.run(str(tool.locate("haproxy")), "-c", "-f", str(file), check=False).ok
+def test_proxy_gets_ipv6_addresses_without_brackets(tmp_path: Path) -> None:
+    config = json.loads(role_files(tmp_path, "fd00:213::{}", "web1")["proxy.json"])
+    assert config["addresses"] == ["fd00:213::21"]
+    assert config["servers"][0] == {"name": "redis1", "address": "fd00:213::11", "port": 6379}
 
 
 def test_servers_use_ipv6_addresses(environment: Environment) -> None:

@@ -1,7 +1,6 @@
 """A password with any printable character arrives unchanged through every file."""
 
 import json
-import re
 from pathlib import Path
 from urllib.parse import parse_qs
 
@@ -17,7 +16,6 @@ from redis_ha.templates import render
 from tests.unit import builders
 
 ODD = """a,b+c#d&e%f$HOME "g'"""
-AUTH = re.compile(r"send-binary ([0-9a-f]+)")
 
 
 @pytest.fixture
@@ -52,11 +50,9 @@ def test_console_and_sessions_read_json(texts: dict[str, str]) -> None:
     assert (sessions["user"], sessions["password"]) == ("app", ODD)
 
 
-def test_proxy_sends_the_command(texts: dict[str, str]) -> None:
-    login = f"*3\r\n$4\r\nAUTH\r\n$7\r\nmonitor\r\n${len(ODD)}\r\n{ODD}\r\n"
-    sent = [bytes.fromhex(digits).decode() for digits in AUTH.findall(texts["haproxy.cfg"])]
-    # Each node has checks of Redis and Sentinel, and two listeners. The last is the backend `full`.
-    assert sum(login in text for text in sent) == 4 * len(builders.NAMES) + 1
+def test_proxy_reads_json(texts: dict[str, str]) -> None:
+    config = json.loads(texts["proxy.json"])
+    assert config["redis_login"] == config["sentinel_login"] == {"user": "proxy", "password": ODD}
 
 
 def test_php_redis_decodes_the_address(tmp_path: Path) -> None:

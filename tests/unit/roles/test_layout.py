@@ -31,4 +31,4 @@ def test_adopted_set_has_its_own_paths(default, path):
 
 def test_only_files_of_redis_get_another_owner():
     assert ADOPTED.ownership("redis", "redis") == ("db", "redis")
-    assert ADOPTED.ownership("root", "haproxy") == ("root", "haproxy")
+    assert ADOPTED.ownership("root", "redis-ha-proxy") == ("root", "redis-ha-proxy")

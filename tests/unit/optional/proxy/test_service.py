@@ -1,18 +1,20 @@
-"""The status page of HAProxy, and the problems that it shows."""
+"""The state of a proxy, and the problems that it shows."""
 
-import os
+import json
 import subprocess
-from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from redis_ha import inventory, wait
 from redis_ha.cluster.judging import processes
 from redis_ha.cluster.judging.processes import ProcessHealth
-from redis_ha.errors import CommandFailed, Diagnosis, RedisHaError, TimedOut
+from redis_ha.errors import CommandFailed, Diagnosis, NotStarted, RedisHaError, TimedOut
+from redis_ha.optional.proxy import haproxy
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.service import ProxyStatus
 from redis_ha.proc import LATE
@@ -25,103 +27,76 @@ GOOD = ProxyStatus("redis1", 35, 2, {"redis1": 3}, frozenset({"redis1"}))
 NO_MASTER = replace(GOOD, master=None)
 
 
-def page(up: Mapping[str, tuple[str, ...]], votes: str = "") -> Iterator[str]:
-    """Yield the lines of a page on which these servers of these backends are up."""
-    yield from ("file current", f"votes {votes}")
-    yield "# pxname,svname,scur,status,lastchg,"
-    yield "clients,FRONTEND,2,OPEN,,"
-    yield f"starting,checks,0,{'UP' if 'starting' in up else 'DOWN'},9,"
-    backends: dict[str, tuple[str, ...]] = {"redis": (*NAMES, "hold", "hold_2")}
-    backends |= {f"{kind}_{name}": (name,) for name in NAMES for kind in ("sentinel", "master")}
-    for backend, servers in backends.items():
-        for server in (*servers, "BACKEND"):
-            status = "UP" if server in up.get(backend, ()) else "DOWN"
-            yield f"{backend},{server},0,{status},{35 if status == 'UP' else 9},"
+def server(name: str, **fields: Any) -> dict[str, Any]:
+    usual = {"is_reachable": True, "is_writable": False, "votes": 0, "error": None}
+    return {"name": name, **usual, **fields}
 
 
-def test_status_page_has_the_master_and_the_votes() -> None:
-    up = {"redis": ("redis1", "hold"), "master_redis1": ("redis1",)}
-    assert proxy_service.parse_status(page(up, "redis1=3 redis2=0 redis3=")) == GOOD
-    assert str(GOOD) == "to redis1 for 35 s, 2 connections"
+def parsed(**fields: Any) -> ProxyStatus:
+    """Return the state of a working proxy with some other fields."""
+    state = {
+        "master": "redis1",
+        "since_s": 35.4,
+        "is_ready": True,
+        "is_late": False,
+        "connections": 2,
+        "config_digest": "abc",
+        "config_error": None,
+        "runs_old_program": False,
+        "confirmation": {"is_on": True, "error": None},
+        "servers": [server("redis1", is_writable=True, votes=3), server("redis2")],
+        "sentinels": [*map(server, NAMES)],
+    }
+    return proxy_service.parse_status(f"abc\n{json.dumps(state | fields)}")
 
 
-def test_status_page_has_one_master_during_a_change_to_tls() -> None:
-    text = "\n".join(page({"redis": ("redis2",), "master_redis2": NAMES}, "redis2=3"))
-    with_both = text.replace(
-        "redis,hold,", "redis,redis1_tls,0,DOWN,9,\nredis,redis2_tls,0,UP,3,\nredis,hold,"
-    )
-    status = proxy_service.parse_status(with_both.splitlines())
-    assert (status.master, status.votes, status.writable) == ("redis2", {"redis2": 3}, {"redis2"})
+def test_state_has_the_master_and_the_votes() -> None:
+    assert parsed() == GOOD
 
 
-def test_status_page_without_a_master_has_the_time_since_then() -> None:
-    status = proxy_service.parse_status(page({"redis": ("hold", "hold_2", "BACKEND")}, "redis2=1"))
-    assert status == ProxyStatus(None, 9, 2, {"redis2": 1}, frozenset())
-    assert str(status) == "to no node for 9 s, 2 connections"
-
-
-def test_late_master_is_still_the_master() -> None:
-    lines = [line.replace("redis,redis1,0,DOWN", "redis,redis1,0,NOLB") for line in page({})]
-    status = proxy_service.parse_status(lines)
-    assert str(status) == "to redis1 (late) for 9 s, 2 connections"
-
-
-def test_page_of_an_earlier_release_has_its_votes_in_backends() -> None:
-    lines = [*page({"redis": ("redis1",)})][2:]
-    status = proxy_service.parse_status([*lines, "named_redis1,redis2,0,UP,35,"])
-    assert (status.master, status.votes, status.is_outdated) == ("redis1", {"redis1": 1}, False)
-
-
-def test_proxy_is_not_ready_during_its_first_checks() -> None:
-    assert not proxy_service.parse_status(page({"starting": ("checks",)})).is_ready
-    lines = [line.replace("DOWN,9,", "DOWN,0,") for line in page({})]
-    assert not proxy_service.parse_status(lines).is_ready, "a moment later"
-
-
-@pytest.mark.parametrize("lines", [[], ["<html>"], ["# pxname,svname", "clients,FRONTEND"]])
-def test_another_page_is_refused(lines: list[str]) -> None:
-    with pytest.raises(RedisHaError, match="its status page is not HAProxy's"):
-        proxy_service.parse_status(lines)
-
-
-OK = "HTTP/1.1 200 OK\r\nredis-started-ms: 4000000000500\r\nredis-votes: a=2 b=1\r\n"
-PLAIN = f"{OK}connection: close\r\n\r\n# a,b,\n1,2,\n3,4,\n"
-CHUNKED = f"{OK}Transfer-Encoding: chunked\r\n\r\n9\r\n# a,b,\n1,\r\n8\r\n2,\n3,4,\n\r\n0\r\n\r\n"
-
-
-@pytest.mark.parametrize("answer", [PLAIN, CHUNKED], ids=["HAProxy 3.0", "HAProxy 2.6"])
 @pytest.mark.parametrize(
-    ("changed_s", "age"), [(4000000000.4, b"current"), (4000000000.6, b"older")]
+    ("fields", "text"),
+    [
+        ({}, "to redis1 for 35 s, 2 connections, confirms writes"),
+        ({"master": None}, "to no node for 35 s, 2 connections, confirms writes"),
+        ({"is_late": True}, "to redis1 (late) for 35 s, 2 connections, confirms writes"),
+        (
+            {"confirmation": {"is_on": False, "error": None}},
+            "to redis1 for 35 s, 2 connections, does not confirm writes",
+        ),
+    ],
 )
-def test_script_prints_the_page_of_both_versions(
-    answer: str, changed_s: float, age: bytes, tmp_path: Path
-) -> None:
-    expected = b"file %s\nvotes a=2 b=1\n# a,b,\n1,2,\n3,4,\n" % age
-    assert run_script(answer, changed_s, tmp_path) == expected
+def test_state_as_text(fields: dict[str, Any], text: str) -> None:
+    assert str(parsed(**fields)) == text
 
 
-def test_script_reports_a_program_that_is_newer_than_the_worker(tmp_path: Path) -> None:
-    output = run_script(PLAIN.replace("4000000000500", "1000"), 0, tmp_path)
-    assert output.startswith(b"file current\nvotes a=2 b=1\nprogram older\n# ")
+def test_proxy_with_another_digest_is_outdated() -> None:
+    assert parsed(config_digest="def").is_outdated
 
 
-def run_script(answer: str, changed_s: float, tmp_path: Path) -> bytes:
-    (tmp_path / "cfg").touch()
-    os.utime(tmp_path / "cfg", (changed_s, changed_s))
-    script = (FILES / "proxy/status.sh").read_text().replace("-v haproxy", "-v bash")
-    opened = 'exec 3<>"/dev/tcp/$1/$2"'
+def test_state_has_the_unreachable_servers() -> None:
+    servers = [server("redis1", is_reachable=False), server("redis2")]
+    status = parsed(servers=servers, sentinels=servers)
+    assert (status.unreachable, status.unreachable_sentinels) == ({"redis1"}, 1)
+
+
+@pytest.mark.parametrize("answer", ["", "<html>", "[]", '{"master": null}'])
+def test_another_answer_is_refused(answer: str) -> None:
+    with pytest.raises(RedisHaError, match="another program answers on its status port"):
+        proxy_service.parse_status(f"abc\n{answer}")
+
+
+def test_script_prints_the_digest_and_the_body(tmp_path: Path) -> None:
+    (tmp_path / "config").write_text("settings")
+    script, opened = (FILES / "proxy/status.sh").read_text(), 'exec 3<>"/dev/tcp/$1/$2"'
     assert opened in script
-    (tmp_path / "answer").write_bytes(answer.encode())
+    (tmp_path / "answer").write_bytes(b"HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\n{}\n")
     (tmp_path / "status.sh").write_text(
         script.replace(opened, "exec 3<answer").replace(">&3", ">/dev/null")
     )
-    result = subprocess.run(
-        ["bash", "status.sh", "127.0.0.1", "1", "cfg"],
-        cwd=tmp_path,
-        capture_output=True,
-        check=True,
-    )
-    return result.stdout
+    command = ["bash", "status.sh", "127.0.0.1", "1", "config"]
+    output = subprocess.check_output(command, cwd=tmp_path, text=True)
+    assert output == f"{sha256(b'settings').hexdigest()}\n{{}}\n"
 
 
 NAMED2 = {"redis2": 2, "redis1": 1}
@@ -154,6 +129,17 @@ NAMED2 = {"redis2": 2, "redis1": 1}
             "2 of 3 Sentinels report redis2, which does not accept writes as master",
         ),
         (NO_MASTER, DEFAULT, "the proxy has no master: redis1 has just become master"),
+        (
+            parsed(master=None, sentinels=[server("redis2", error="WRONGPASS invalid")]),
+            DEFAULT,
+            "no master: the Sentinel on redis2 answers `WRONGPASS invalid`; `./inv up` restores",
+        ),
+        (
+            parsed(confirmation={"is_on": True, "error": "NOPERM no spublish"}),
+            DEFAULT,
+            "cannot confirm writes, so they get no reply: redis1 answers `NOPERM no spublish`",
+        ),
+        (parsed(config_error="no CA"), DEFAULT, "has refused its last reload: no CA"),
     ],
 )
 def test_problem_has_its_reason(
@@ -212,51 +198,41 @@ def test_sentinels_that_only_the_proxy_cannot_reach_are_reported() -> None:
     assert "0 of 3 Sentinels report a master" in str(proxy_service.problem(isolated, down, DEFAULT))
 
 
-def test_status_page_has_the_unreachable_servers() -> None:
-    lines = [*page({})][2:]
-    checks = {"master_redis1,redis1": "* L4TOUT", "sentinel_redis2,redis2": "L4CON"}
-    rows = [f"{lines[0]}check_status,"]
-    for line in lines[1:]:
-        name = ",".join(line.split(",")[:2])
-        rows.append(f"{line}{checks.get(name, 'L7RSP')},")
-    second_check = next(row for row in rows if row.startswith("sentinel_redis2,redis2,"))
-    status = proxy_service.parse_status([*rows, second_check.replace(",redis2,", ",redis2_slow,")])
-    assert status.unreachable == frozenset({"redis1"})
-    assert status.unreachable_sentinels == 1
-
-
-@pytest.mark.parametrize(("slow_check", "unreachable"), [("L7OK", set()), ("L4TOUT", {"redis1"})])
-def test_a_long_round_trip_makes_no_server_unreachable(slow_check, unreachable) -> None:
-    header, *rows = [*page({})][2:]
-    lines = [f"{header}check_status,", *(f"{row}L7RSP," for row in rows)]
-    for backend in ("master_redis1", "sentinel_redis1"):
-        lines += [
-            f"{backend},redis1,0,DOWN,9,L4TOUT,",
-            f"{backend},redis1_slow,0,UP,9,{slow_check},",
-        ]
-    status = proxy_service.parse_status(lines)
-    assert status.unreachable == unreachable
-    assert status.unreachable_sentinels == len(unreachable)
+def haproxy_page(*rows: tuple[str, str]) -> str:
+    """Return the rows of HAProxy's backend `redis`, whose 18th column is the state."""
+    return "".join(f"redis,{name},{',' * 15}{state},256,\n" for name, state in rows)
 
 
 @pytest.mark.parametrize(
-    ("log", "reason"),
+    ("rows", "is_problem"),
     [
-        (
-            "[ALERT]    (7) : [haproxy.main()] Cannot raise FD limit to 48061, limit is 20000.\n"
-            "[ALERT]    (9) : backend 'starting' has no server available!",
-            "Cannot raise FD limit to 48061, limit is 20000.",
-        ),
-        (
-            "[ALERT]    (7) : Binding [a.cfg:31] for frontend clients: cannot bind socket\n"
-            "[ALERT]    (7) : [haproxy.main()] Some protocols failed to start their listeners!\n"
-            "[ALERT]    (7) : Current worker (9) exited with code 1 (Exit)",
-            "Binding [a.cfg:31] for frontend clients: cannot bind socket",
-        ),
+        ([("redis1", "UP"), ("redis2", "DOWN"), ("hold", "UP")], False),
+        ([("redis1", "DOWN"), ("redis1_tls", "UP")], False),
+        ([("redis1", "DOWN"), ("redis2", "UP")], True),
+        ([("redis1", "DOWN"), ("hold", "UP"), ("BACKEND", "UP")], True),
     ],
 )
-def test_reason_of_a_refusal_is_the_alert_with_the_cause(log: str, reason: str) -> None:
-    assert proxy_service.ALERT.findall(log) == [reason]
+def test_haproxy_of_an_earlier_release_is_still_judged(rows, is_problem, tmp_path):
+    local = folders(tmp_path)
+    node = local.node("web1")
+    for path, text in (
+        (haproxy.HAPROXY_CONFIG, "global"),
+        (haproxy.STATUS, f'[ -e "$3" ] && echo "{haproxy_page(*rows)}"'),
+    ):
+        Path(node.path(path)).parent.mkdir(parents=True)
+        Path(node.path(path)).write_text(text)
+    health = proxy_service.tell(local, node, snapshot())
+    assert "does not confirm writes until `./inv up` replaces HAProxy" in health.detail
+    assert bool(health.problem) is is_problem
+
+
+def test_refused_reload_is_reported_with_its_fix(tmp_path, monkeypatch):
+    local = folders(tmp_path)
+    status = parsed(config_digest="def", config_error="cannot listen on 127.0.0.1:1: in use")
+    monkeypatch.setattr(proxy_service, "REFUSAL_S", 0)
+    monkeypatch.setattr(proxy_service, "read_status", lambda *_: status)
+    with pytest.raises(NotStarted, match=":1: in use; free that port"):
+        proxy_service.wait_ready(local, local.node("web1"))
 
 
 def test_master_that_no_sentinel_names_is_a_problem() -> None:
@@ -265,7 +241,7 @@ def test_master_that_no_sentinel_names_is_a_problem() -> None:
     assert problem == "the proxy forwards to redis1, but the Sentinels report no master"
 
 
-def test_status_page_without_a_response_is_a_problem(
+def test_status_port_without_a_response_is_a_problem(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local = folders(tmp_path)
@@ -299,8 +275,8 @@ def test_problem_of_a_running_proxy_is_a_problem_of_the_environment(
     assert processes.process_problems(processes.read_processes(local)) == []
 
 
-def wait_for_slow_page(monkeypatch, slow_s):
-    """Wait for a running proxy whose status page times out at first."""
+def wait_for_slow_status(monkeypatch, slow_s):
+    """Wait for a running proxy whose status port times out at first."""
     clock = SimpleNamespace(now_s=0, monotonic=lambda: clock.now_s, sleep=lambda _: None)
 
     def read_status(*_):
@@ -316,7 +292,7 @@ def wait_for_slow_page(monkeypatch, slow_s):
     return clock.now_s
 
 
-def test_slow_status_page_is_awaited_and_then_named(monkeypatch):
-    assert wait_for_slow_page(monkeypatch, 30) == 30
-    with pytest.raises(TimedOut, match="last seen: its status page did not answer"):
-        wait_for_slow_page(monkeypatch, 3600)
+def test_slow_status_port_is_awaited_and_then_named(monkeypatch):
+    assert wait_for_slow_status(monkeypatch, 30) == 30
+    with pytest.raises(TimedOut, match="last seen: its status port did not answer"):
+        wait_for_slow_status(monkeypatch, 3600)

@@ -97,7 +97,7 @@ def test_status_page_knows_the_node_addresses(tmp_path: Path) -> None:
     page = json.loads(rendered(environment(tmp_path))[f"{FOLDER}/page.json"])
     assert page == {
         "web": "web1",
-        "status": "http://127.0.0.21:8404/;csv",
+        "status": "http://127.0.0.21:8404/",
         "nodes": {f"127.0.0.1{number}:6379": f"redis{number}" for number in (1, 2, 3)},
     }
 

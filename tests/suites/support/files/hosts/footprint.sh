@@ -20,4 +20,3 @@ find "${folders[@]}" /etc/sysctl.d -type f ! -name '*.pyc' \( ! -path '*/guard/*
 find "$data" -maxdepth 1 -type d -printf '%p %u:%g %m %i\n' 2>/dev/null | sort
 nft list table inet "redis_${1:-ha}_firewall" 2>/dev/null
 systemctl show --property=Id,MainPID,InvocationID,UnitFileState "${units[@]/@/}"
-pgrep --parent "$(systemctl show --property=MainPID --value "$prefix-proxy")" haproxy || true
