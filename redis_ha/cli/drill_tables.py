@@ -34,8 +34,9 @@ def round_line(result: Round) -> str:
         outlier = f"; outlier: {phrases.outlier_text(result)}" if result.late_phase else ""
         recovery += f" (predicted {result.predicted_s:.2f} s{outlier})"
     declined = f"; {phrases.declined_text(result)}" if result.declined else ""
+    lost = phrases.lost_text(result.writes, result.lost_through_proxy)
     return (
-        f"{master}: {recovery}, {phrases.lost_text(result.writes)}: {result.verdict}{problems}"
+        f"{master}: {recovery}, {lost}: {result.verdict}{problems}"
         f"{declined}{phrases.switchovers(result)}{phrases.web_text(result)}"
     )
 
@@ -60,8 +61,9 @@ def show_drill(drill: Drill, *, verbose: bool) -> None:
 def show_series(drills: Sequence[Drill]) -> None:
     """Print the details after the verdict on several drills."""
     show(matrix(drills))
-    if unconfirmed := phrases.unconfirmed_text([drill for drill in drills if drill.is_judged]):
-        say(f"without WAIT: {unconfirmed}; the verdicts do not count them")
+    judged = [drill for drill in drills if drill.is_judged]
+    for line in _without_wait(judged, "the verdicts do not count them"):
+        say(line)
     if comparison := compared_clients(drills):
         show(comparison)
 
@@ -81,11 +83,18 @@ def drill_notes(drill: Drill) -> Iterator[str]:
     figures = client_figures(drill)
     if figures and (refusals := phrases.refusals_text(figures[0])):
         yield f"refused writes of clients with WAIT: {refusals}"
-    if unconfirmed := phrases.unconfirmed_text([drill]):
-        yield f"without WAIT: {unconfirmed}; the verdict does not count them"
-    others = [client for client in figures[1:] if client.kind not in phrases.WITHOUT_WAIT]
+    yield from _without_wait([drill], "the verdict does not count them")
+    shown = (phrases.PROXIED, *phrases.WITHOUT_WAIT)
+    others = [client for client in figures[1:] if client.kind not in shown]
     if losses := [f"{client.kind} {lost:,}" for client in others if (lost := client.total("lost"))]:
         yield f"lost by other clients, which the verdict does not count: {', '.join(losses)}"
+
+
+def _without_wait(drills: Sequence[Drill], remark: str) -> Iterator[str]:
+    """Yield the losses of clients without WAIT, with a remark on those that do not count."""
+    yield from phrases.proxy_obstacles(drills)
+    for route, losses, is_counted in phrases.without_wait(drills):
+        yield f"{route}without WAIT: {losses}{'' if is_counted else f'; {remark}'}"
 
 
 def drill_details(drill: Drill) -> Iterator[Table]:

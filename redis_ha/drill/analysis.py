@@ -8,7 +8,7 @@ from functools import cached_property
 from redis_ha.drill import checks, external_clients, web_history
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill.checks import Availability, Edits, Locks, Pages, SurvivingWrites, Writes
-from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE
+from redis_ha.drill.clients import CONFIRMED, KINDS, NAIVE, PROXIED
 from redis_ha.drill.evidence import CheckResult, Evidence, worst
 from redis_ha.drill.expected import MOVES, Expected, Prediction
 from redis_ha.drill.history import SITE, SITE_PAGE, History, Operation, per_interval
@@ -150,6 +150,7 @@ def problems_of(analysis: Analysis) -> Iterator[str]:
     yield from _missing_writes(analysis)
     yield from _forbidden_writes(analysis)
     yield from _stranded_clients(analysis)
+    yield from _proxy_problems(analysis)
     yield from _replica_problems(analysis)
     yield from _disk_problems(analysis)
     yield from _visitor_problems(analysis)
@@ -200,7 +201,8 @@ def _forbidden_writes(analysis: Analysis) -> Iterator[str]:
 
 def _last_refusal(history: History, from_s: float, to_s: float) -> str:
     """Return the last error reply to a write in this period."""
-    last = History(write for write in history if write.ended_s <= to_s).last_failure(from_s)
+    direct = (write for write in history if write.ended_s <= to_s and write.kind != PROXIED)
+    last = History(direct).last_failure(from_s)
     return f": {last.node} replied {last.error}" if last and last.refused and last.node else ""
 
 
@@ -219,6 +221,17 @@ def _stranded_clients(analysis: Analysis) -> Iterator[str]:
                 f"{kind} never wrote again: it got {checks.READONLY} for {seconds:.0f} s, and "
                 "Sentinel alone would have closed its connection"
             )
+
+
+def _proxy_problems(analysis: Analysis) -> Iterator[str]:
+    """Yield what no proxy may do, whether it confirms writes or not."""
+    history, writes = analysis.history, analysis.history.writes(PROXIED)
+    if count := checks.count_repeated(writes):
+        yield f"{count} writes through the proxy ran twice"
+    if count := checks.count_denied(writes, analysis.surviving.existing):
+        yield f"{count} writes through the proxy were refused, but have run"
+    if writes and not history.acknowledged_after(analysis.evidence.healed_s, {PROXIED}):
+        yield "no write through the proxy succeeded after the fault had healed"
 
 
 def _replica_problems(analysis: Analysis) -> Iterator[str]:
@@ -313,7 +326,7 @@ def analyze(evidence: Evidence, history: History) -> Round:
     writes, problems = _account_for_writes(analysis, CONFIRMED), tuple(problems_of(analysis))
     recorded = history.kinds()
     kinds = [kind for kind in ALL_KINDS if kind in recorded]
-    return Round(
+    result = Round(
         old_master=old_master,
         new_master=evidence.after.master,
         targets=evidence.strike.targets,
@@ -328,6 +341,7 @@ def analyze(evidence: Evidence, history: History) -> Round:
         phases=analysis.phases,
         writes=writes,
         clients={kind: _client_figures(analysis, kind) for kind in kinds},
+        used_proxy=evidence.used_proxy,
         switchovers=tuple(drill_expected.switchover_result(evidence, history, kinds)),
         losses=tuple(checks.lost_writes(analysis.writes, analysis.surviving.possible, fault_s)),
         gaps=analysis.confirmed_availability.gaps,
@@ -348,6 +362,7 @@ def analyze(evidence: Evidence, history: History) -> Round:
         load_share=evidence.load_share,
         verdict=verdict_of(writes, problems),
     )
+    return replace(result, verdict=CheckResult.INVALID) if result.lost_through_proxy else result
 
 
 def verdict_of(writes: Writes, problems: Sequence[str]) -> CheckResult:

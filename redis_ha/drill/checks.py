@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
 from redis_ha.drill.evidence import CheckResult, Evidence
-from redis_ha.drill.history import Count, History, Operation, Outcome, Seconds
+from redis_ha.drill.history import RAN_TWICE, Count, History, Operation, Outcome, Seconds
 from redis_ha.drill.timeline import Event
 from redis_ha.drill.web_history import (
     LOGGED_OUT,
@@ -181,6 +181,16 @@ def lost_writes(writes: Iterable[Operation], keys: Collection[str], since_s: flo
         else:
             losses.append(Loss(at_s, at_s, 1, write.node, write.kind))
     return losses
+
+
+def count_repeated(writes: Iterable[Operation]) -> int:
+    """Count the writes that were sent once and have run twice."""
+    return sum(write.error == RAN_TWICE for write in writes)
+
+
+def count_denied(writes: Iterable[Operation], keys: Collection[str]) -> int:
+    """Count the writes that have run, although their reply was a refusal."""
+    return len({write.key for write in writes if write.refused}.intersection(keys))
 
 
 READONLY = "READONLY"

@@ -269,6 +269,22 @@ class Naive:
         """Do nothing: the next attempt uses the same node."""
 
 
+class ProxyClient:
+    """Uses the proxy that is the only node of its settings. It never learns who is master."""
+
+    node: str | None = None
+
+    def __init__(self, settings: ClientSettings) -> None:
+        (address,) = settings.nodes.values()
+        self._client = settings.connect(address, NAIVE_TIMEOUT_S)
+
+    def get(self) -> redis.Redis:
+        return self._client
+
+    def failed(self) -> None:
+        self._client.close()
+
+
 def has_master_role(client: redis.Redis) -> bool:
     """Return True if a node replies to ROLE that it is master.
 
@@ -287,9 +303,12 @@ CONFIRM_MS = 100
 def set_and_wait(
     client: redis.Redis, key: str, confirmations: int, confirm_ms: int = CONFIRM_MS
 ) -> tuple[object, int]:
-    """Return the reply to SET and the number of replicas that confirmed it."""
+    """Return the reply to SET and the number of replicas that confirmed it.
+
+    Without confirmations, the reply is None if the key exists already.
+    """
     if not confirmations:
-        return client.set(key, key, ex=EXPIRY_S), 0
+        return client.set(key, key, ex=EXPIRY_S, nx=True), 0
     pipeline = client.pipeline(transaction=False)
     pipeline.set(key, key, ex=EXPIRY_S)
     pipeline.wait(confirmations, confirm_ms)
@@ -302,8 +321,11 @@ CONFIRMED = "sentinel"
 NAIVE = "naive"
 """A kind that the verdict ignores: it waits 5 s for a reply, and a master that hung replies to
 waiting commands before it checks its replicas again."""
+PROXIED = "proxy"
+"""The kind that writes through a proxy without WAIT. Its losses count if the proxy confirms."""
 KINDS: dict[str, Callable[[ClientSettings], WritingClient]] = {
     CONFIRMED: SentinelAware,
+    PROXIED: ProxyClient,
     "unconfirmed": SentinelAware,
     NAIVE: Naive,
     "role": RoleChecking,

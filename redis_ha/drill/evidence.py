@@ -125,6 +125,18 @@ class Injection:
         )
 
 
+@dataclass(frozen=True)
+class ProxyUse:
+    """The proxy through which the client `proxy` wrote."""
+
+    node: str
+    """Its node."""
+    confirms: bool
+    """By the inventory, it confirms writes. Then a loss makes the round invalid."""
+    obstacle: str | None = None
+    """Why the drill could not use it; null if it did."""
+
+
 Keys = Annotated[frozenset[str], PlainSerializer(sorted)]
 
 
@@ -169,6 +181,8 @@ class Evidence:
     """The edited pages, by path, 30 s after the last edit."""
     declined: str | None = None
     """Why the guard of the master did not hand over; null if it did, or did not try."""
+    used_proxy: ProxyUse | None = None
+    """The proxy of the drill; null if the set has none. May be missing."""
 
     __pydantic_config__ = ConfigDict(
         allow_inf_nan=False, use_attribute_docstrings=True, defer_build=True

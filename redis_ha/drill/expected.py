@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from redis_ha.cluster.judging import failover_time, health
 from redis_ha.cluster.judging.failover_time import FailoverInputs
 from redis_ha.cluster.reading.sentinel import INFO_S
+from redis_ha.drill.clients import PROXIED
 from redis_ha.drill.history import Seconds
 from redis_ha.drill.timeline import Phases
 from redis_ha.guard.timing import Timing
@@ -235,7 +236,10 @@ def _first_write_s(
 ) -> Iterator[tuple[str, float | None]]:
     at_s = switchover.timing.at_s
     for kind in kinds:
-        first = history.acknowledged_elsewhere(switchover.old_master, at_s, {kind})
+        if kind == PROXIED:  # it does not know which node has replied
+            first = history.acknowledged_after(at_s, {kind})
+        else:
+            first = history.acknowledged_elsewhere(switchover.old_master, at_s, {kind})
         yield kind, None if first is None else first.ended_s - at_s
 
 

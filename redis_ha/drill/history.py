@@ -18,6 +18,8 @@ Seconds = float | None
 
 NO_MASTER = "no master"
 """The error of a write whose client had not found a master."""
+RAN_TWICE = "ran twice"
+"""The error of an acknowledged write that found its own key, although it was sent only once."""
 SITE_PAGE = "site-page"
 """The kind of the visitors of `--site`."""
 SITE = ("typo3-", SITE_PAGE)

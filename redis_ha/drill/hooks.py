@@ -1,4 +1,4 @@
-"""What a drill needs from the web node and from TYPO3, which are optional services."""
+"""What a drill needs from the proxy, the web node and TYPO3, which are optional services."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -61,6 +61,16 @@ class VisitedSite(Protocol):
     def visitors(self, done: Event) -> Iterable[Iterator[Operation]]:
         """Return the requests of each visitor, which continue until `done` is set."""
 
+
+class ProxySettings(NamedTuple):
+    """The port of the proxies, and whether they confirm writes."""
+
+    port: int
+    confirms: bool
+
+
+# The proxy
+PROXY_SETTINGS = Hook[Callable[[Inventory], ProxySettings]]("drill", "proxy_settings")
 
 # The web node and the TYPO3 site
 DEADLINES = Hook[Callable[[Environment], Mapping[str, float]]]("drill", "deadlines")

@@ -20,7 +20,13 @@ import redis
 from redis_ha.cluster.reading import client
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill import external_clients, hooks
-from redis_ha.drill.clients import CONFIRMED, client_settings, set_and_wait
+from redis_ha.drill.clients import (
+    CONFIRMED,
+    PROXIED,
+    ClientSettings,
+    client_settings,
+    set_and_wait,
+)
 from redis_ha.drill.external_clients import ExternalClient
 from redis_ha.drill.history import SITE_PAGE, History, Operation
 from redis_ha.drill.hooks import Progress, VisitedSite, WebProgram
@@ -50,6 +56,7 @@ LOADS = (
     Load("naive", 1, 250),
     Load("role", 1, 250),
 )
+PROXY_LOAD = Load(PROXIED, 2, 125)
 READS_PER_S = 100
 FULL_LOAD = 50
 """Number of writes for measuring the capacity of the nodes."""
@@ -78,7 +85,11 @@ def load_share(environment: Environment, master: Node, confirmations: int) -> fl
 
 
 def writers(
-    environment: Environment, sides: Sequence[Sequence[str]], confirmations: int, share: float = 1.0
+    environment: Environment,
+    sides: Sequence[Sequence[str]],
+    confirmations: int,
+    share: float = 1.0,
+    proxy: ClientSettings | None = None,
 ) -> tuple[WriterConfig, ...]:
     """Return the configuration of every writer; clients with WAIT alternate between the sides.
 
@@ -86,17 +97,20 @@ def writers(
         sides: groups of nodes that the clients of other groups cannot reach; none for one group.
         confirmations: number of replicas that confirm each write of clients with WAIT.
         share: share of the full load, see `load_share`.
+        proxy: the settings of the clients of a proxy; None for no such clients.
     """
     all_nodes = client_settings(environment)
     groups = [client_settings(environment, side) for side in sides] or [all_nodes]
+    loads = {load: groups if load.kind == CONFIRMED else [all_nodes] for load in LOADS}
+    loads |= {PROXY_LOAD: [proxy]} if proxy else {}
     return tuple(
         WriterConfig(
             f"{load.kind}-{number + 1}",
-            groups[number % len(groups)] if load.kind == CONFIRMED else all_nodes,
+            settings[number % len(settings)],
             load.rate_per_s * share,
             confirmations if load.kind == CONFIRMED else 0,
         )
-        for load in LOADS
+        for load, settings in loads.items()
         for number in range(load.writers)
     )
 
@@ -140,13 +154,22 @@ SITE_PAGES = 20
 """The same for the pages of `--site`."""
 
 
+def _others(config: WorkerConfig) -> list[str]:
+    """Return the kinds of clients that return in their own time: of a proxy, library or site."""
+    has_proxy = any(writer.client.startswith(PROXIED) for writer in config.writers)
+    return [
+        *([PROXIED] if has_proxy else []),
+        *(client.kind for client in config.external_clients),
+        *([SITE_PAGE] if config.site else []),
+    ]
+
+
 def slowest_kind(history: History, config: WorkerConfig) -> Progress:
     """Return the progress of the kind of client that is furthest from being ready."""
     acknowledged = [op for op in history if op.acknowledged]
     counts = Counter(op.kind for op in acknowledged)
     required = {load.kind: WRITES for load in LOADS}
-    required |= {client.kind: WRITES for client in config.external_clients}
-    required |= {SITE_PAGE: SITE_PAGES} if config.site else {}
+    required |= {kind: SITE_PAGES if kind == SITE_PAGE else WRITES for kind in _others(config)}
     progress = [Progress(kind, counts[kind], needed) for kind, needed in required.items()]
     for web_load in config.web_loads:
         progress += web_load.warm_up(acknowledged)
@@ -170,6 +193,7 @@ class Workload:
         web_loads: load of the web nodes, see `visitor_config`.
         external_clients: third-party clients, see `external_clients.external_clients`.
         site: a site that gets visitors from this machine.
+        proxy: the settings of the clients of a proxy, see `proxy.tunnel`.
     """
 
     def __init__(
@@ -183,6 +207,7 @@ class Workload:
         web_loads: Sequence[WebProgram] = (),
         external_clients: Sequence[ExternalClient] = (),
         site: VisitedSite | None = None,
+        proxy: ClientSettings | None = None,
     ) -> None:
         if confirmations is None:
             confirmations = environment.topology.redis.min_replicas_to_write
@@ -192,7 +217,7 @@ class Workload:
         self._config = WorkerConfig(
             prefix=self.prefix,
             history=str(history_file),
-            writers=writers(environment, sides, confirmations, share),
+            writers=writers(environment, sides, confirmations, share, proxy),
             settings=client_settings(environment),
             reads_per_s=READS_PER_S * share,
             web_loads=tuple(web_loads),
@@ -271,12 +296,9 @@ class Workload:
         )
 
     def wait_for_external(self, since_s: float, timeout_s: float) -> None:
-        """Wait until each third-party client and the site work again, at most for `timeout_s`."""
+        """Wait until proxy, third-party clients and site work again, at most for `timeout_s`."""
         deadline_s = now_s() + timeout_s
-        kinds = [external.kind for external in self._config.external_clients]
-        if self._config.site:
-            kinds.append(SITE_PAGE)
-        for kind in kinds:
+        for kind in _others(self._config):
             self.wait_for(
                 partial(History.acknowledged_after, after_s=since_s, kinds={kind}),
                 f"a write of {kind}",
@@ -315,7 +337,7 @@ def last_failure(history: History, since_s: float) -> str:
     if last.kind in ALL_KINDS:
         return f"; the last page of {last.kind} failed: {last.error}"
     if last.refused:
-        return f"; {client.server_error(str(last.node), 'SET', str(last.error))}"
+        return f"; {client.server_error(last.node or 'the master', 'SET', str(last.error))}"
     return f"; the last write failed: {last.error}"
 
 

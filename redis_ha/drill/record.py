@@ -7,7 +7,8 @@ from typing import Any, cast
 from pydantic import ConfigDict, TypeAdapter
 
 from redis_ha.drill.checks import Edits, Gap, Locks, Loss, Pages, SplitBrain, StaleReads, Writes
-from redis_ha.drill.evidence import CheckResult, middle, worst
+from redis_ha.drill.clients import PROXIED
+from redis_ha.drill.evidence import CheckResult, ProxyUse, middle, worst
 from redis_ha.drill.expected import Expected, SwitchoverResult
 from redis_ha.drill.history import Count, Seconds, Series
 from redis_ha.drill.timeline import Event, Phases, has_split_vote
@@ -72,9 +73,12 @@ class Round:
     writes: Writes = field(default_factory=Writes)
     """Writes of clients with WAIT."""
     clients: dict[str, ClientFigures] = field(default_factory=dict)
-    """Results by kind of client: `sentinel`, `unconfirmed`, `role`, `naive`; if requested also
-    `php-session`, `php-lock`, `typo3-page`, `typo3-now`, `typo3-visitor`, `typo3-backend`,
-    `typo3-editor`, `site-page` and third-party clients. Besides the fields of `writes`:"""
+    """Results by kind of client: `sentinel`, `unconfirmed`, `role`, `naive`; with a proxy `proxy`;
+    if requested also `php-session`, `php-lock`, `typo3-page`, `typo3-now`, `typo3-visitor`,
+    `typo3-backend`, `typo3-editor`, `site-page` and third-party clients. Besides the fields of
+    `writes`:"""
+    used_proxy: ProxyUse | None = None
+    """The proxy of the drill; null if the set has none."""
     switchovers: tuple[SwitchoverResult, ...] = ()
     """All switchovers, whatever started them."""
     losses: tuple[Loss, ...] = ()
@@ -108,6 +112,16 @@ class Round:
     """Share of the full load, 0 to 1: less on slow nodes, or as requested."""
     verdict: CheckResult
     """Verdict of this round: `valid`, `invalid`, `unknown`."""
+
+    @property
+    def has_confirming_proxy(self) -> bool:
+        return bool(self.used_proxy and self.used_proxy.confirms)
+
+    @property
+    def lost_through_proxy(self) -> int:
+        """Count the lost writes that a proxy has confirmed."""
+        figures = self.clients.get(PROXIED)
+        return figures.lost if figures and self.has_confirming_proxy else 0
 
     @property
     def has_split_vote(self) -> bool:
@@ -213,6 +227,10 @@ class Drill:
     @property
     def lost(self) -> int:
         return sum(round_.writes.lost for round_ in self.rounds)
+
+    @property
+    def lost_through_proxy(self) -> int:
+        return sum(round_.lost_through_proxy for round_ in self.rounds)
 
     @property
     def unknown(self) -> int:

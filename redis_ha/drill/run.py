@@ -20,7 +20,7 @@ from redis_ha.cluster.reading.client import chunks, redis_client
 from redis_ha.cluster.reading.sentinel import PING_S
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import run_each
-from redis_ha.drill import evidence, external_clients, hooks, web_history
+from redis_ha.drill import evidence, external_clients, hooks, proxy, web_history
 from redis_ha.drill import expected as drill_expected
 from redis_ha.drill import load as drill_load
 from redis_ha.drill import plan as drill_plan
@@ -118,8 +118,12 @@ def run_drill(
             faults.inject(plan.fault, target)  # raises NotApplicable before any load
             data_files.repair_all(environment, no_log)  # the fault may stop any server
             master = environment.node(target.master)
-            with nullcontext() if plan.handover else handover.turned_off(environment, master):
-                rounds.append(_run_round(plan, target, before, on_begin))
+            powered_off = target.names if plan.kind.cuts_power and master.is_machine else ()
+            with (
+                nullcontext() if plan.handover else handover.turned_off(environment, master),
+                proxy.for_round(environment, plan.needed(environment.topology), powered_off) as via,
+            ):
+                rounds.append(_run_round(plan, target, before, on_begin, via))
             on_round(rounds[-1])
     periods.shorten(environment)
     return _drill_record(
@@ -215,7 +219,9 @@ def _timestamp() -> str:
     return datetime.now(UTC).isoformat(timespec="seconds")
 
 
-def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBegin) -> Round:
+def _run_round(
+    plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBegin, via: proxy.ProxyAccess
+) -> Round:
     """Inject the fault once, save the evidence and analyze it."""
     environment = target.environment
     # A Sentinel that the last round has restarted may have its own periods again.
@@ -234,6 +240,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         web_loads=web_loads,
         external_clients=external_clients.external_clients(environment, plan.clients),
         site=plan.site,
+        proxy=via.settings,
     )
     earlier_declines = _declines(environment, injection)
     with Timeline(environment) as timeline, load:
@@ -273,6 +280,7 @@ def _run_round(plan: DrillPlan, target: Target, before: Snapshot, on_begin: OnBe
         sessions=hooks.SESSION_HANDLER.required_of(WEB)(environment) if web_loads else None,
         deadlines_s=_deadlines(environment, plan) if web_loads else {},
         declined=declines[0] if declines else None,
+        used_proxy=via.use,
     )
     archive.save_packed(plan.histories / recorded.file, evidence.to_bytes(recorded))
     if converged_s is not None:

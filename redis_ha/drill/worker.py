@@ -35,7 +35,7 @@ from redis_ha.drill.clients import (
     set_and_wait,
 )
 from redis_ha.drill.external_clients import ExternalClient
-from redis_ha.drill.history import COLUMNS, READER, Operation, Outcome, to_row
+from redis_ha.drill.history import COLUMNS, RAN_TWICE, READER, Operation, Outcome, to_row
 from redis_ha.drill.hooks import ClientProgram, VisitedSite, WebProgram
 from redis_ha.providers import routes
 from redis_ha.text import last_line
@@ -298,7 +298,7 @@ def try_write(
         return Outcome.INDETERMINATE, type(result).__name__
     if confirmed < confirmations:
         return Outcome.INDETERMINATE, f"confirmed by {confirmed} of {confirmations} replicas"
-    return Outcome.ACKNOWLEDGED, None
+    return Outcome.ACKNOWLEDGED, RAN_TWICE if result is None else None
 
 
 def _read_status(node: str, client: redis.Redis, key: str) -> Operation:

@@ -284,7 +284,7 @@ def _lanes(result: Round, x: charts.Scale, top: float) -> tuple[Lane, ...]:
     for client in dict.fromkeys(loss.client for loss in result.losses):
         losses = [loss for loss in result.losses if loss.client == client]
         bars = tuple(
-            Period.between(x, loss.from_s, loss.to_s, f"{loss.count:,} lost on {loss.node}")
+            Period.between(x, loss.from_s, loss.to_s, f"{loss.count:,} lost{_on(loss.node)}")
             for loss in losses
         )
         y = top + LANE_HEIGHT * len(lanes)
@@ -292,3 +292,8 @@ def _lanes(result: Round, x: charts.Scale, top: float) -> tuple[Lane, ...]:
         text = f"{sum(loss.count for loss in losses):,} lost"
         lanes.append(Lane(y, "lost", name, text, bars))
     return tuple(lanes)
+
+
+def _on(node: str | None) -> str:
+    """Return where writes were lost. The clients of a proxy do not know that."""
+    return f" on {node}" if node else ""

@@ -53,7 +53,7 @@ def _suite(drill: Drill, title: str) -> Element:
 def _round_text(result: Round) -> str:
     return "; ".join(
         [
-            phrases.lost_text(result.writes),
+            phrases.lost_text(result.writes, result.lost_through_proxy),
             f"recovery {phrases.round_text(result)}{phrases.web_text(result)}",
             *result.problems,
         ]

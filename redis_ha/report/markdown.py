@@ -20,13 +20,15 @@ ROUND = (
 def render(drills: Sequence[Drill]) -> str:
     """Return the report."""
     summary = model.Summary(tuple(drills))
-    unconfirmed = phrases.unconfirmed_text(summary.judged)
     parts = [
         "# redis-ha drills",
         f"**{_sign(summary.verdict)}** · {_text(summary.sentence)}",
         f"{phrases.count_of(summary.rounds, 'round')}, {phrases.number_of(summary.acknowledged)} "
         f"confirmed writes, **{phrases.number_of(summary.lost)} lost**."
-        + (f" Without `WAIT`: {unconfirmed}." if unconfirmed else ""),
+        + "".join(
+            f" {f'{route}without'.capitalize()} `WAIT`: {losses}."
+            for route, losses, _ in phrases.without_wait(summary.judged)
+        ),
         " · ".join(f"{_text(name)} {_text(value)}" for name, value in summary.facts),
         _matrix(drills),
         *_client_comparison(drills),
@@ -66,6 +68,7 @@ def _cell(cell: MatrixCell) -> str:
     if not result:
         return f"{_sign(cell.kind)}: {_text(cell.reason)}"
     lost = f", **{phrases.number_of(result.lost)} lost**" if result.lost else ""
+    lost += phrases.proxy_loss_text(result.lost_through_proxy)
     unrecovered = f", {result.unrecovered} without recovery" if result.unrecovered else ""
     rounds = phrases.count_of(len(result.rounds), "round")
     return f"{_sign(cell.kind)}, {phrases.recovery_text(result)}, {rounds}{unrecovered}{lost}"
@@ -77,6 +80,7 @@ def _drill(drill: Drill, title: str) -> str:
     if not drill.is_applicable:
         return _details(summary, _text(drill.reason or ""))
     summary += f", {phrases.recovery_text(drill)}, {phrases.count_of(drill.lost, 'write')} lost"
+    summary += phrases.proxy_loss_text(drill.lost_through_proxy)
     parts = [_text(drill.reason)] if drill.reason else []
     parts.append(_table(ROUND, map(_round, range(1, len(drill.rounds) + 1), drill.rounds)))
     parts += map(_text, _notes(drill))
@@ -93,6 +97,7 @@ def _notes(drill: Drill) -> Iterator[str]:
     for number, result in enumerate(drill.rounds, 1):
         if result.declined:
             yield f"In round {number} {phrases.declined_text(result)}."
+    yield from (f"Note: {line}." for line in phrases.proxy_obstacles([drill]))
     texts = {client.kind: phrases.refusals_text(client) for client in model.client_figures(drill)}
     if refusals := "; ".join(f"{kind} {text}" for kind, text in texts.items() if text):
         yield f"Refused writes: {refusals}."

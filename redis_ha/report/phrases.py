@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from redis_ha.places import CMD
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from redis_ha.drill.checks import SplitBrain, StaleReads, Writes
     from redis_ha.drill.expected import SwitchoverResult
@@ -30,7 +30,8 @@ WRITES = ("attempted", "confirmed", "failed", "indeterminate", "lost", "recovere
 """The headings for the writes of clients with WAIT, in the order of `Writes`."""
 WITHOUT_WAIT = ("unconfirmed", "role", "naive")
 TYPO3_KINDS = ("typo3-page", "typo3-now", "typo3-visitor", "typo3-backend", "typo3-editor")
-CLIENTS = ("sentinel", "unconfirmed", "role", "naive", "php-session", "php-lock", *TYPO3_KINDS)
+PROXIED = "proxy"
+CLIENTS = ("sentinel", PROXIED, *WITHOUT_WAIT, "php-session", "php-lock", *TYPO3_KINDS)
 """Kinds of client in the order of tables; third-party clients follow."""
 SITE_PAGE = "site-page"
 IMPLIED = ("typo3-now", "typo3-backend", SITE_PAGE)
@@ -137,12 +138,48 @@ def unknown_text(number: int) -> str:
     return f", {number:,} unknown" if number else ""
 
 
-def lost_text(writes: Writes | Drill) -> str:
-    """Return how many writes of the clients with WAIT are lost."""
+def lost_text(writes: Writes | Drill, through_proxy: int = 0) -> str:
+    """Return how many writes of the clients with WAIT are lost, and any that a proxy confirmed."""
     return (
         f"{writes.lost:,} of {writes.acknowledged:,} confirmed writes lost"
-        f"{unknown_text(writes.unknown)}"
+        f"{unknown_text(writes.unknown)}{proxy_loss_text(through_proxy)}"
     )
+
+
+def proxy_loss_text(number: int) -> str:
+    """Return how many writes that a proxy confirmed are lost, to follow other losses."""
+    return f", {number:,} lost through the proxy" if number else ""
+
+
+def proxy_writes(drills: Sequence[Drill]) -> Iterator[tuple[int, int, bool]]:
+    """Yield the lost and all writes through a proxy, and whether it has confirmed them."""
+    for confirms in (True, False):
+        clients = [
+            result.clients[PROXIED]
+            for drill in drills
+            for result in drill.rounds
+            if PROXIED in result.clients and result.has_confirming_proxy == confirms
+        ]
+        if clients:
+            lost = sum(client.lost for client in clients)
+            yield lost, sum(client.acknowledged for client in clients), confirms
+
+
+def proxy_obstacles(drills: Sequence[Drill]) -> list[str]:
+    """Return why rounds have had no client behind the proxy of their set."""
+    uses = (result.used_proxy for drill in drills for result in drill.rounds)
+    reasons = dict.fromkeys(use.obstacle for use in uses if use and use.obstacle)
+    return [f"the proxy was not tested: {reason}" for reason in reasons]
+
+
+def without_wait(drills: Sequence[Drill]) -> Iterator[tuple[str, str, bool]]:
+    """Yield the routes of clients without WAIT, their losses, and whether verdicts count those."""
+    proxied = list(proxy_writes(drills))
+    for lost, written, confirms in proxied:
+        kind = "confirmed" if confirms else "unconfirmed"
+        yield "through the proxy, ", f"{lost:,} of {written:,} {kind} writes lost", confirms
+    if unconfirmed := unconfirmed_text(drills):
+        yield "direct, " if proxied else "", unconfirmed, False
 
 
 def unconfirmed_writes(drills: Sequence[Drill]) -> tuple[int, int] | None:
@@ -178,7 +215,8 @@ def verdict_text(drill: Drill) -> str:
         return drill.reason
     count = len(drill.recoveries_s)
     median = f" (median of {count})" if count > 1 and drill.recovery_s else ""
-    return f"{lost_text(drill)}, {resumed_text(drill.recovery_s)}{median}"
+    lost = lost_text(drill, drill.lost_through_proxy)
+    return f"{lost}, {resumed_text(drill.recovery_s)}{median}"
 
 
 def resumed_text(recovery_s: float | None) -> str:

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -11,15 +11,16 @@ import pytest
 import redis
 
 from redis_ha import archive, faults, inventory
+from redis_ha.cli.drill_tables import drill_notes
 from redis_ha.cluster.judging.failover_time import COPY_TRIPS, TRIPS
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
-from redis_ha.drill import evidence, run
+from redis_ha.drill import evidence, proxy, run
 from redis_ha.drill.analysis import analyze
 from redis_ha.drill.checks import Loss
-from redis_ha.drill.evidence import CheckResult
+from redis_ha.drill.evidence import CheckResult, ProxyUse
 from redis_ha.drill.external_clients import ExternalClient
-from redis_ha.drill.history import History, Operation, Outcome
+from redis_ha.drill.history import RAN_TWICE, History, Operation, Outcome
 from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.record import Drill, Round
 from redis_ha.drill.timeline import Event
@@ -34,8 +35,9 @@ from redis_ha.faults import Fault
 from redis_ha.faults.target import REDIS, Target
 from redis_ha.inventory import Inventory
 from redis_ha.nodes.environment import Environment
+from redis_ha.optional.proxy.role import Proxy
 from redis_ha.optional.web.clients import WebLoad
-from redis_ha.report import phrases
+from redis_ha.report import junit, markdown, phrases
 from tests.unit import builders
 from tests.unit.builders import after_failover, operation, redis_view, snapshot, writes
 from tests.unit.faults import doubles
@@ -123,6 +125,7 @@ class FakeLoad:
         web_loads: Sequence[WebLoad],
         external_clients: Sequence[ExternalClient],
         site: None,
+        proxy: None,
     ) -> None:
         self.history, self.prefix = self.stage.history, "drill"
         self.stage.external_clients.append(external_clients)
@@ -186,7 +189,7 @@ class Server:
         """Return the replies to SET and WAIT."""
         return [True, 1]
 
-    def set(self, key: str, value: str, ex: int) -> bool:
+    def set(self, key: str, value: str, ex: int, nx: bool = False) -> bool:
         time.sleep(self._stage.write_s)
         return True
 
@@ -244,6 +247,7 @@ def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     }
     monkeypatch.setattr(faults, "FAULTS", catalogue)
     monkeypatch.setattr(run, "Workload", FakeLoad)
+    monkeypatch.setattr(proxy, "tunnel", lambda *_: nullcontext())
     monkeypatch.setattr(run, "Timeline", FakeTimeline)
     monkeypatch.setattr(run, "pause_until", lambda moment_s: None)
     monkeypatch.setattr(run, "now_s", lambda: HEALED_S)
@@ -324,6 +328,85 @@ def test_lost_write_makes_round_invalid(stage: Stage) -> None:
     assert (result.writes.lost, result.verdict) == (2, CheckResult.INVALID)
     assert [(loss.count, loss.node) for loss in result.losses] == [(1, "redis1"), (1, "redis2")]
     assert isinstance(result.losses[0], Loss)
+
+
+def through_proxy(ended_s: float, **changes: Any) -> Operation:
+    return replace(operation(ended_s, None, client="proxy-1", key=f"proxy:{ended_s}"), **changes)
+
+
+def test_lost_write_through_the_proxy_makes_round_invalid(stage: Stage) -> None:
+    stage.operations += [through_proxy(100.5), through_proxy(107)]
+    stage.lacks = {"redis2": {"proxy:100.5"}}
+    drill = stage.drill()
+    assert (drill.verdict, drill.rounds[0].used_proxy) == (
+        "invalid",
+        ProxyUse("web1", confirms=True),
+    )
+    loss = "0 of 190 confirmed writes lost, 1 lost through the proxy"
+    assert phrases.verdict_text(drill).startswith(loss)
+    assert loss in junit.render([drill])
+    assert "1 round, 1 lost through the proxy |" in markdown.render([drill])
+    assert [*drill_notes(drill)][1:] == [
+        "through the proxy, without WAIT: 1 of 2 confirmed writes lost",
+        "direct, without WAIT: 0 of 8 unconfirmed writes lost; the verdict does not count them",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("confirm_writes", "in_inventory", "in_drill"), [(False, 1, None), (True, 0, 1), (True, 1, 0)]
+)
+def test_loss_does_not_count_where_the_proxy_does_not_confirm(
+    stage: Stage, confirm_writes: bool, in_inventory: int, in_drill: int | None
+) -> None:
+    stage.operations += [through_proxy(100.5), through_proxy(107)]
+    stage.lacks = {"redis2": {"proxy:100.5"}}
+    environment = stage.environment()
+    servers = replace(environment.topology.redis, min_replicas_to_write=in_inventory)
+    environment = environment.with_tables(servers, Proxy(confirm_writes=confirm_writes))
+    drill = run.run_drill(environment, DrillPlan("kill", stage.folder, min_replicas=in_drill))
+    assert drill.verdict == "valid"
+    assert [*drill_notes(drill)][1] == (
+        "through the proxy, without WAIT: 1 of 2 unconfirmed writes lost; "
+        "the verdict does not count them"
+    )
+
+
+PROXY_PROBLEMS = {
+    "1 writes through the proxy ran twice": [through_proxy(107, error=RAN_TWICE)],
+    "1 writes through the proxy were refused, but have run": [
+        through_proxy(101, outcome=Outcome.FAILED, error="READONLY"),
+        through_proxy(102, outcome=Outcome.INDETERMINATE, error="ConnectionError"),
+        through_proxy(107),
+    ],
+    "no write through the proxy succeeded after the fault had healed": [through_proxy(105)],
+}
+
+
+@pytest.mark.parametrize(("problem", "operations"), PROXY_PROBLEMS.items(), ids=PROXY_PROBLEMS)
+def test_fault_of_the_proxy_makes_round_invalid(
+    stage: Stage, problem: str, operations: list[Operation]
+) -> None:
+    stage.operations += operations
+    result = stage.round()
+    assert (result.problems, result.verdict) == ((problem,), "invalid")
+
+
+def test_drill_says_that_it_cannot_reach_the_proxy(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def tunnel(*_: object) -> None:
+        raise RedisHaError("no tunnel", node="web1")
+
+    monkeypatch.setattr(proxy, "tunnel", tunnel)
+    drill = stage.drill()
+    assert drill.verdict == "valid"
+    assert "the proxy was not tested: web1: no tunnel" in drill_notes(drill)
+    assert "the proxy was not tested: web1: no tunnel" in markdown.render([drill])
+
+
+def test_proxy_that_will_lose_power_is_not_used(stage: Stage) -> None:
+    with proxy.for_round(stage.environment(), 1, powered_off=["web1"]) as access:
+        assert access.use == ProxyUse("web1", True, "web1: this fault cuts its power")
 
 
 def test_lost_write_of_static_client_does_not_change_verdict(stage: Stage) -> None:

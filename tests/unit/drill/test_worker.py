@@ -106,6 +106,13 @@ def test_write_without_reply_is_indeterminate() -> None:
     assert attempted(slow, timeout_s=0.1) == (Outcome.INDETERMINATE, "TimeoutError")
 
 
+def test_write_that_finds_its_own_key_has_run_twice() -> None:
+    def has_key(words: list[str]) -> bytes:
+        return b"$-1\r\n" if "NX" in words else resp.OK
+
+    assert attempted(has_key) == (Outcome.ACKNOWLEDGED, "ran twice")
+
+
 def test_write_without_master_fails() -> None:
     assert try_write(Fixed(None), "key", 0) == (Outcome.FAILED, "no master")
 
