@@ -47,12 +47,12 @@ class Stream:
 
     def send(self, commands: Sequence[Command]) -> None:
         """Send commands in one packet."""
-        self._socket.sendall(b"".join(map(_encode, commands)))
+        self._socket.sendall(b"".join(map(encode, commands)))
 
     def receive(self, count: int, timeout_s: float) -> list[Any]:
         """Read `count` replies. Error replies are returned as `Refused`."""
         self._socket.settimeout(timeout_s)
-        return [_read(self._file) for _ in range(count)]
+        return [read_reply(self._file) for _ in range(count)]
 
     def wait_readable(self, timeout_s: float) -> bool:
         """Wait for a reply or for the server to close the connection; False on a timeout."""
@@ -94,7 +94,12 @@ def _check(code: int) -> None:
 
 def _encrypt(plain: socket.socket, ca: str) -> socket.socket:
     with plain:
-        return _context(Path(ca).read_text(encoding="ascii")).wrap_socket(plain)
+        return tls_context(ca).wrap_socket(plain)
+
+
+def tls_context(ca: str) -> ssl.SSLContext:
+    """Return the context that trusts the certificates which a file has now."""
+    return _context(Path(ca).read_text(encoding="ascii"))
 
 
 @lru_cache(maxsize=1)
@@ -107,12 +112,17 @@ def _context(trusted: str) -> ssl.SSLContext:
     return context
 
 
-def _encode(command: Command) -> bytes:
-    words = [str(word).encode(errors="surrogateescape") for word in command]
+def encode(command: Command) -> bytes:
+    """Return a command as it is sent."""
+    words = [
+        word if isinstance(word, bytes) else str(word).encode(errors="surrogateescape")
+        for word in command
+    ]
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
 
 
-def _read(stream: BinaryIO) -> Any:
+def read_reply(stream: BinaryIO) -> Any:
+    """Read one reply in RESP2. Raise `ConnectionError` if the stream ends before it does."""
     line = stream.readline()
     kind, text = line[:1], line[1:-2].decode(errors="replace")
     if not line.endswith(b"\r\n") or kind not in b"+-:$*":
@@ -124,7 +134,7 @@ def _read(stream: BinaryIO) -> Any:
     if text == "-1":
         return None
     if kind == b"*":
-        return [_read(stream) for _ in range(int(text))]
+        return [read_reply(stream) for _ in range(int(text))]
     data = stream.read(int(text) + 2)
     if len(data) < int(text) + 2:
         raise ConnectionError("the server has closed the connection")

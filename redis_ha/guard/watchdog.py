@@ -22,7 +22,7 @@ BEAT_S = 2
 def start() -> Callable[[], None]:
     """Start the watchdog; return the heartbeat function, which the guard must call regularly."""
     address = os.environ.get("NOTIFY_SOCKET") if "WATCHDOG_USEC" in os.environ else None
-    send = partial(_notify_systemd, address) if address else _fork_watchdog()
+    send = partial(notify_systemd, address) if address else _fork_watchdog()
     # systemd's timer includes Python's slow start, so the first heartbeat shortens the limit.
     message = f"WATCHDOG_USEC={HANG_S * 1_000_000}\nWATCHDOG=1".encode()
     last_s = float("-inf")
@@ -37,7 +37,8 @@ def start() -> Callable[[], None]:
     return beat
 
 
-def _notify_systemd(address: str, data: bytes) -> None:
+def notify_systemd(address: str, data: bytes) -> None:
+    """Send a message to the socket that systemd has named."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
         channel.sendto(data, re.sub("^@", "\0", address))
 
