@@ -5,8 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from typing import NamedTuple
 
-DEFAULT_DRAIN_MS = 250
-
 
 class Login(NamedTuple):
     """A user and password. An empty user means `default`."""
@@ -27,7 +25,6 @@ class Config(NamedTuple):
         state: the guard's state directory.
         hands_over: `sentinel.handover`.
         history_hours: `backup.history_hours`.
-        drain_ms: `proxy.drain_ms`.
         path: the file that these settings were read from.
     """
 
@@ -47,7 +44,6 @@ class Config(NamedTuple):
     state: Path
     hands_over: bool = False
     history_hours: int = 0
-    drain_ms: int = DEFAULT_DRAIN_MS
     path: Path = Path()
 
     @classmethod
@@ -77,5 +73,4 @@ class Config(NamedTuple):
             state=Path(values["state"]),
             hands_over=values.get("handover") == "yes",
             history_hours=int(values.get("history_hours", 0)),
-            drain_ms=int(values.get("drain_ms", DEFAULT_DRAIN_MS)),
         )

@@ -14,7 +14,7 @@ from . import heir
 from .config import Config
 from .connection import TIMEOUT_S, Connection, exchange
 from .disk import STAY
-from .drain import ATTEMPTS, Drain, Expired, listeners
+from .drain import ATTEMPTS, PAUSE_MS, Drain, Expired, listeners
 from .election import Election
 from .heir import Declined, NotYet
 from .server import (
@@ -41,8 +41,6 @@ LAST_WRITES_S = 0.05
 """How long the replicas get to read a crashed master's last writes, if their links stay open."""
 FIRST_REPLICAS_S = 0.4
 """How long the announcement waits for the new master to get enough replicas to accept writes."""
-PAUSE_MS = 1000
-"""The timeout of the write pause, so that Redis resumes by itself if the hand-over dies."""
 JOIN_S = 3.0
 """How long a planned hand-over waits for the former replicas to join the new master."""
 
@@ -50,7 +48,7 @@ JOIN_S = 3.0
 class HandoverResult(NamedTuple):
     """The new master, the wall-clock time at which writes were paused, and the pause's length.
 
-    The pause begins when the proxies hold connections, and ends when the new master accepts writes.
+    The pause begins when the proxies hold requests, and ends when the new master accepts writes.
     """
 
     master: str
@@ -125,13 +123,15 @@ class Handover:
         result = HandoverResult(master, system.time() - held_s, held_s)
         with suppress(NotYet):
             self._retry(lambda: self._check_joined(master, server.replicas), JOIN_S)
-        with suppress(OSError):
-            drain.wait_for_listeners(master)
+        endpoint = (master, self._config.port)
+        connection = Connection(self._config, system, endpoint, self._config.redis)
+        with suppress(OSError), closing(connection):
+            drain.wait_for_listeners(connection)
         return result
 
     def _hold_connections(self, server: ServerView, wanted: str) -> Drain:
         """Begin to drain the proxies, after all checks that are possible without a pause."""
-        drain = Drain(self._config, self._system, self._own.connection)
+        drain = Drain(self._own.connection, self._config.address, self._system)
         with suppress(OSError):  # the hand-over also works without it
             if not listeners(self._own.connection):
                 return drain

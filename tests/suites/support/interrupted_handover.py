@@ -24,7 +24,7 @@ STEPS = {
 }
 """The method that follows each step."""
 PROXY_STEPS = {
-    "hold": (Drain, "_requests"),
+    "hold": (Drain, "_wait_for_answers"),
     "pause before close": (Drain, "close"),
     "close": (Handover, "_replace"),
 }

@@ -2,11 +2,12 @@
 
 import re
 from ast import literal_eval
+from functools import partial
 
 import pytest
 
 from redis_ha.guard.disk import STAY
-from redis_ha.guard.drain import LISTENER, REPLIES_S, RESUBSCRIBE_S
+from redis_ha.guard.drain import ANSWER_S, LISTENER, REPLIES_S, RESUBSCRIBE_S
 from redis_ha.guard.handover import STAY_S
 from tests.unit.guard.simulation import faults
 
@@ -47,9 +48,14 @@ def test_old_master_does_not_resume_while_its_successor_is_slow(bench):
     assert not bench.sent(old, "^resuming")
 
 
+def subscribe(node, channels):
+    node.redis.subscribers = f"id=proxy name={LISTENER} sub={channels}\n"
+
+
 def hand_over_with_a_proxy(bench):
+    """The proxy does not answer, unless the test does that for it."""
     old = bench.nodes[0]
-    old.redis.subscribers = f"id=proxy name={LISTENER}\n"
+    subscribe(old, 1)
     faults.hand_over(old)
     return outcome(bench, old)
 
@@ -67,14 +73,27 @@ def test_proxies_close_connections_only_while_writes_are_paused(bench):
     assert close.at_s - pause.at_s >= REPLIES_S
 
 
+@pytest.mark.parametrize("answer_s", [0.01, 0.2])
+def test_each_step_waits_only_for_the_answer_of_the_proxies(bench, answer_s):
+    old = bench.nodes[0]
+    for step, channels in zip(DRAIN_STEPS, (2, 3), strict=False):
+        bench.before(old, step, partial(bench.clock.after, answer_s, subscribe, old, channels))
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    hold_s, close_s, demote_s = (bench.sent(old, step)[0].at_s for step in DRAIN_STEPS)
+    assert answer_s <= close_s - hold_s < answer_s + 0.03
+    assert answer_s <= demote_s - close_s < answer_s + 0.03
+
+
+def test_silent_proxy_delays_it_by_a_bounded_time(bench):
+    assert "declined" not in hand_over_with_a_proxy(bench)
+    hold_s, _, demote_s = (bench.sent(bench.nodes[0], step)[0].at_s for step in DRAIN_STEPS)
+    assert 2 * ANSWER_S < demote_s - hold_s < 0.8
+
+
 @pytest.mark.parametrize("subscribed_s", [0.4, 60], ids=["with TLS", "lost proxy"])
 def test_it_ends_when_the_proxies_listen_to_the_new_master_or_time_out(bench, subscribed_s):
     old, new, _ = bench.nodes
-
-    def subscribe():
-        new.redis.subscribers = old.redis.subscribers
-
-    bench.before(old, PROMOTE, lambda: bench.clock.after(subscribed_s, subscribe))
+    bench.before(old, PROMOTE, lambda: bench.clock.after(subscribed_s, subscribe, new, 1))
     assert "declined" not in hand_over_with_a_proxy(bench)
     (promotion,), (end,) = bench.sent(old, PROMOTE), bench.sent(old, "^hand-over:")
     assert end.at_s - promotion.at_s == pytest.approx(min(subscribed_s, RESUBSCRIBE_S), abs=0.1)
@@ -88,7 +107,7 @@ def test_closing_does_not_lengthen_the_pause(bench):
 
 
 @pytest.mark.parametrize(
-    ("command", "stall_s"), [("TYPE normal", 4), ("CLIENT PAUSE", 0.6)], ids=["hold", "pause"]
+    ("command", "stall_s"), [("LIST ID proxy", 4), ("CLIENT PAUSE", 0.6)], ids=["hold", "pause"]
 )
 def test_it_holds_again_if_the_hold_or_the_pause_has_run_out(bench, command, stall_s):
     bench.world.is_idle = True
