@@ -43,7 +43,7 @@ places() {
 # The proxy would keep restarting, and take that port as soon as the program restarts.
 check_ports() {
 	local address port own
-	own=$(places "$ROOT$CONFIG" && haproxy_places)
+	own=$(places "$ROOT$CONFIG" && places "$ROOT$FORMER" && haproxy_places)
 	while read -r address port; do
 		! grep -qxF "$address $port" <<<"$own" || continue
 		# The extra address may still belong to another machine

@@ -1,10 +1,11 @@
 """What `up` does for the proxy besides installing its files."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 
 from redis_ha.errors import NotStarted, RedisHaError
-from redis_ha.nodes import Node
+from redis_ha.nodes import Node, read_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy import haproxy
 from redis_ha.optional.proxy import service as proxy_service
@@ -12,6 +13,8 @@ from redis_ha.optional.proxy.role import CONFIG, FORMER_CONFIG, NAME
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import hooks
+
+STATUS_PORT = re.compile(r'"status_port": (\d+)')
 
 
 @hooks.IS_ESSENTIAL.offer
@@ -62,8 +65,9 @@ def settle(environment: Environment, node: Node) -> None:
     if node.name in environment.provider.pending_restarts().after:
         return  # its old command line still runs
     former = node.path(FORMER_CONFIG)
+    port = STATUS_PORT.search(read_file(node, FORMER_CONFIG) or "")
     try:
-        proxy_service.wait_ready(environment, node)
+        proxy_service.wait_ready(environment, node, int(port[1]) if port else None)
     except NotStarted as error:
         # A proxy that was not running has no previous file.
         if node.run("mv", "-f", former, node.path(CONFIG), sudo=True, check=False).ok:

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from math import ceil
 from typing import Any
@@ -127,7 +128,7 @@ def problem(status: ProxyStatus, snapshot: Snapshot, topology: Inventory) -> str
         )
     if status.confirmation_error:
         return (
-            f"the proxy cannot confirm writes, so they get no reply: {master} answers "
+            f"the proxy lacks a right that it needs to confirm writes: {master} answers "
             f"`{status.confirmation_error}`; `{CMD} up` restores its rights, or prints them"
         )
     if status.config_error:
@@ -199,21 +200,24 @@ def address(node: Node) -> str:
     return loopback(node)
 
 
-def read_status(environment: Environment, node: Node) -> ProxyStatus:
-    """Return the state of a node's proxy.
+def read_status(environment: Environment, node: Node, port: int | None = None) -> ProxyStatus:
+    """Return the state of a node's proxy, by default from the inventory's status port.
 
     Raises:
         RedisHaError: the node or the status port does not respond.
     """
-    port = str(environment.topology.table(Proxy).status_port)
-    command = ("bash", node.path(STATUS), address(node), port, node.path(CONFIG))
+    port = port or environment.topology.table(Proxy).status_port
+    command = ("bash", node.path(STATUS), address(node), str(port), node.path(CONFIG))
     return parse_status(node.run(*command, sudo=True, timeout_s=STATUS_TIMEOUT_S).stdout)
 
 
-def wait_ready(environment: Environment, node: Node) -> None:
+def wait_ready(environment: Environment, node: Node, former_port: int | None = None) -> None:
     """Wait until a proxy has loaded its configuration and finished its first checks.
 
     It may have found no master.
+
+    Args:
+        former_port: the status port of its previous file, which it keeps if it refuses the new one.
 
     Raises:
         NotStarted: the proxy is not running, or refuses its configuration.
@@ -221,9 +225,15 @@ def wait_ready(environment: Environment, node: Node) -> None:
     """
     start_s = now_s()
 
+    def read() -> ProxyStatus:
+        if former_port and former_port != environment.topology.table(Proxy).status_port:
+            with suppress(RedisHaError):
+                return read_status(environment, node, former_port)
+        return read_status(environment, node)
+
     def obstacle() -> str:
         try:
-            status = read_status(environment, node)
+            status = read()
         except RedisHaError as error:
             if not node.units.is_active(NAME):
                 raise NotStarted(node.why_down(NAME)) from error

@@ -137,7 +137,7 @@ NAMED2 = {"redis2": 2, "redis1": 1}
         (
             parsed(confirmation={"is_on": True, "error": "NOPERM no spublish"}),
             DEFAULT,
-            "cannot confirm writes, so they get no reply: redis1 answers `NOPERM no spublish`",
+            "that it needs to confirm writes: redis1 answers `NOPERM no spublish`",
         ),
         (parsed(config_error="no CA"), DEFAULT, "has refused its last reload: no CA"),
     ],
