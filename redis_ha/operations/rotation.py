@@ -4,7 +4,8 @@
 2. Everything that this tool configures gets the new ones.
 3. The old ones are removed on trial, and connections that may have used them are closed. If a
    client then tries an old password, it is restored at once and the client is reported. The same
-   happens if a client does not reconnect, because an idle client would be locked out later.
+   happens if a client does not reconnect, because an idle client would be locked out later. A
+   proxy logs its clients in again itself, so only those with an old password notice this.
 
 The trial sees only open connections, and PHP keeps none between requests. So on existing machines
 the old passwords of applications are tried only in a later run, when the operator has had the
@@ -20,12 +21,14 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain
 
 import redis
 
-from redis_ha import secrets, state
+from redis_ha import roles, secrets, state
 from redis_ha.cluster.changing import hung, wait
+from redis_ha.cluster.changing.disconnect import close_connections
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
@@ -49,6 +52,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import application_servers, apply, checks, plan
+from redis_ha.provision.access.clients import proxy_sockets
 from redis_ha.provision.access.logins import rotating_users, secrets_of, user_names
 from redis_ha.provision.access.users import SAVE, Commands, renew_links
 from redis_ha.provision.scripts import OnStep
@@ -70,8 +74,9 @@ APPLICATIONS = "your applications"
 UNANNOUNCED = "rotation"
 """The file in the state folder that lists the users whose new passwords are not announced yet.
 A run that resumes an interrupted one still counts as the first run for these users."""
-Logins = set[tuple[str, str]]
-"""Pairs of a user name and a client address."""
+Login = tuple[str, str]
+"""A user name and a client address."""
+Logins = set[Login]
 
 
 @dataclass(frozen=True)
@@ -312,7 +317,7 @@ class _Trial:
         self._start_s, self._log = start_s, log
         self._servers = all_servers(environment)
         self._waiting: dict[str, list[str]] = {}
-        self._disconnected: set[tuple[str, str]] = set()
+        self._disconnected: Logins = set()
 
     def run(self, *, is_final: bool) -> dict[str, list[str]]:
         """Return the users whose old password is in use, each with the addresses of its clients.
@@ -360,12 +365,12 @@ class _Trial:
             self._waiting.setdefault(user, []).append(address)
             self._log(f"{user}: {address} {reason} the old password; it stays valid")
 
-    def _logins(self, read: Callable[[redis.Redis], Iterable[tuple[str, str]]]) -> Logins:
+    def _logins(self, read: Callable[[Server, redis.Redis], Iterable[Login]]) -> Logins:
         """Return the logins that a function finds on all servers."""
 
         def on_server(server: Server) -> Logins:
             with self._connect(server) as client:
-                return {*read(client)}
+                return {*read(server, client)}
 
         return {*chain.from_iterable(for_each(self._servers, on_server).values())}
 
@@ -395,24 +400,40 @@ class _Trial:
         replica = self._environment.accounts.of(REDIS, users.REPLICA)
         if master and (replica.user or users.DEFAULT) in self._selected:
             renew_links(self._environment, self._environment.nodes[master], replica, is_old=True)
-        others = {*self._selected} - {users.REPLICA}
+        if self._selected:
+            self._disconnected = self._logins(partial(self._close, _proxied(self._environment)))
+
+    def _close(self, proxied: set[str], server: Server, client: redis.Redis) -> list[Login]:
+        """Close the old logins on a server; return those that are expected to reconnect.
+
+        Args:
+            proxied: the result of `_proxied`.
+        """
         nodes = {node.address for node in self._environment.nodes.values()}
+        age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
 
-        def close(client: redis.Redis) -> Iterator[tuple[str, str]]:
-            """Yield the logins of the clients that are expected to reconnect."""
-            age_s = now_s() - self._start_s - 1  # Redis counts whole seconds
-            for entry in client.client_list():
-                # A service on a node that connected after the start already has the new password.
-                has_reconnected = client_address(entry) in nodes and int(entry["age"]) < age_s
-                is_old = entry["user"] in others and not has_reconnected
-                if is_old and entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}:
-                    send(client, "CLIENT", "KILL", "ID", entry["id"])
-                    if is_client(entry) and int(entry["age"]) > max(age_s, 0):
-                        yield entry["user"], client_address(entry)
+        def may_be_old(entry: Mapping[str, str]) -> bool:
+            """A service on a node that connected after the start already has the new password."""
+            address = client_address(entry)
+            is_application = is_client(entry) and {address, entry["addr"]} & proxied
+            is_service = address in nodes and not is_application
+            return not (is_service and int(entry["age"]) < age_s)
 
-        self._disconnected = self._logins(close)
+        entries = [
+            entry
+            for entry in filter(may_be_old, client.client_list())
+            if entry["user"] in {*self._selected} - {users.REPLICA}
+            if entry["name"] != OWN_NAME and not LINKS & {*entry["flags"]}
+        ]
+        close_connections(server, client, entries)
+        return [
+            (entry["user"], client_address(entry))
+            for entry in entries
+            if is_client(entry) and int(entry["age"]) > max(age_s, 0)
+            if entry.get("cmd") != "reset"  # a proxy keeps it for its next client
+        ]
 
-    def _refused(self, client: redis.Redis) -> Iterator[tuple[str, str]]:
+    def _refused(self, _: Server, client: redis.Redis) -> Iterator[Login]:
         """Yield the logins that a server has refused since the trial began."""
         log = send(client, "ACL", "LOG", LOG_LENGTH)
         for entry in log_entries(log):
@@ -421,7 +442,14 @@ class _Trial:
                 yield entry["username"], client_address(client_fields(entry["client-info"]))
 
 
-def _connected(client: redis.Redis) -> Iterator[tuple[str, str]]:
+def _proxied(environment: Environment) -> set[str]:
+    """Return the addresses and ports from which proxies connect; only the address if unknown."""
+    machines = [node for node in environment.nodes_with(roles.PROXY) if node.is_machine]
+    sources = for_each(machines, lambda node: proxy_sockets(node) or {node.address})
+    return {*chain.from_iterable(sources.values())}
+
+
+def _connected(_: Server, client: redis.Redis) -> Iterator[Login]:
     return (
         (entry["user"], client_address(entry)) for entry in client.client_list() if is_client(entry)
     )

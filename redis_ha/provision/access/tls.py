@@ -19,11 +19,12 @@ import redis
 
 from redis_ha import proc, roles
 from redis_ha.cluster.changing import gate, persist, wait
+from redis_ha.cluster.changing.disconnect import close_connections
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
 from redis_ha.cluster.judging.health import silent_servers
 from redis_ha.cluster.reading import query
-from redis_ha.cluster.reading.client import is_client, redis_client, send
+from redis_ha.cluster.reading.client import Server, is_client, redis_client, send, server_connection
 from redis_ha.cluster.reading.config_file import TLS_DEFAULTS
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
@@ -41,6 +42,7 @@ from redis_ha.provision.access.users import renew_links
 from redis_ha.provision.plan import Confirm, Stage, Task
 from redis_ha.provision.scripts import ScriptRun, skipped_in_check
 from redis_ha.roles.process import Process
+from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import ROLE as SENTINEL_ROLE
 from redis_ha.wait import now_s, pause_until
@@ -275,8 +277,8 @@ def _install(run: ScriptRun, node: Node, role: Role, master: str) -> None:
 
 def _close_plain_connections(environment: Environment, node: Node, begun_s: float) -> None:
     """Close the client connections that were opened before the switch to TLS."""
-    with redis_client(environment, node) as client:
-        age_s = now_s() - begun_s
-        for entry in client.client_list():
-            if is_client(entry) and int(entry["age"]) >= age_s:
-                send(client, "CLIENT", "KILL", "ID", entry["id"])
+    server = Server(node, REDIS, environment.redis_port(node))
+    with server_connection(environment, server) as client:
+        age_s, clients = now_s() - begun_s, filter(is_client, client.client_list())
+        plain = [entry for entry in clients if int(entry["age"]) >= age_s]
+        close_connections(server, client, plain)

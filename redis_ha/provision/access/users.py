@@ -11,13 +11,16 @@ Switching back takes the same steps in reverse order. The next run resumes an in
 """
 
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import groupby
 from shlex import split
 
 import redis
 
 from redis_ha.cluster.changing import wait
+from redis_ha.cluster.changing.disconnect import drained
 from redis_ha.cluster.reading import acl, acl_rules, config_file, query
 from redis_ha.cluster.reading.client import (
     Server,
@@ -48,6 +51,8 @@ from redis_ha.wait import wait_until
 
 STEP = "ACL users"
 DEFAULT_OFF = (users.DEFAULT, "reset", "off")
+CLOSING = (("ACL", "DELUSER"), ("CLIENT", "KILL"))
+"""The commands that close connections."""
 SAVE = {REDIS: ("CONFIG", "REWRITE"), SENTINEL: ("SENTINEL", "FLUSHCONFIG")}
 """The command that writes the users of a server to its file."""
 RECONNECT_S = 10.0
@@ -321,17 +326,24 @@ def _run_commands(
 
 
 def _set_users(run: ScriptRun, server: RunningServer, commands: Commands) -> None:
+    def change(client: redis.Redis, command: tuple[str, ...]) -> None:
+        try:
+            send(client, *command)
+        except redis.ResponseError as error:
+            reason = run.environment.secrets.masked(str(error))
+            name = " ".join(command[:3])
+            raise RedisHaError(f"refuses {name}: {reason}", server=server.name) from None
+
     with (
         server.node.journaled("provision", STEP),
         server_connection(run.environment, server) as client,
     ):
-        for command in (*_with_lockout(server, commands), SAVE[server.role]):
-            try:
-                send(client, *command)
-            except redis.ResponseError as error:
-                reason = run.environment.secrets.masked(str(error))
-                name = " ".join(command[:3])
-                raise RedisHaError(f"refuses {name}: {reason}", server=server.name) from None
+        steps = _with_lockout(server, commands)
+        for closes, group in groupby(steps, lambda command: command[:2] in CLOSING):
+            with drained(server, client) if closes else nullcontext():
+                for command in group:
+                    change(client, command)
+        change(client, SAVE[server.role])
 
 
 def _with_lockout(server: RunningServer, commands: Commands) -> Iterator[tuple[str, ...]]:

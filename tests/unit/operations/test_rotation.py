@@ -21,7 +21,7 @@ def test_only_new_refused_logins_count(monkeypatch) -> None:
     monkeypatch.setattr(rotation, "send", lambda *_: log)
     monkeypatch.setattr(rotation, "now_s", lambda: 102.0)
     trial = SimpleNamespace(_trial_s=100.0)
-    assert list(rotation._Trial._refused(trial, None)) == [
+    assert list(rotation._Trial._refused(trial, None, None)) == [
         ("app", "10.0.0.5"),
         ("console", "fd00::1"),
     ]

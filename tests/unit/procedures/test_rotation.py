@@ -74,6 +74,22 @@ def test_idle_client_keeps_the_old_password(fake):
     assert "did not connect again" in fake.lines[-1]
 
 
+@pytest.mark.parametrize("is_proxied", [True, False], ids=["behind a proxy", "a service"])
+def test_new_connection_from_a_node_is_only_trusted_without_a_proxy(fake, monkeypatch, is_proxied):
+    address, old, clients = fake.machine("redis2").address, fake.environment.secrets["user_app"], []
+    monkeypatch.setattr(
+        rotation, "_proxied", lambda _: {f"{address}:50000"} if is_proxied else set()
+    )
+
+    def connect_late(line):
+        if line == "removing the old passwords":
+            fake.sleep(5)
+            clients.append(fake.master.accept(address, "app", old))
+
+    rotation.revoke(fake.environment, "app", fake.on_step, connect_late)
+    assert clients[0].is_open is not is_proxied
+
+
 def test_rotation_can_be_finished_although_a_client_sends_a_wrong_password(fake):
     old = fake.environment.secrets["user_app"]
     with pytest.raises(NotApplicable, match="--finish: no rotation of app has begun"):
