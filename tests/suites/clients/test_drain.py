@@ -1,4 +1,4 @@
-"""Behind the proxy, a planned change runs each write once, and only delays short requests."""
+"""Behind the proxy, a planned change is a short delay: each command runs once, and none fails."""
 
 import os
 from collections.abc import Iterator
@@ -22,21 +22,21 @@ from redis_ha.roles import guard
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.servers import SERVERS
 from tests.suites.conftest import SUMMARY
-from tests.suites.support import interrupted_handover, short_requests
+from tests.suites.support import interrupted_handover, proxy_clients
 from tests.suites.support.applications import ACCESS, PROXY_NODE
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.proxy_writers import Connection, answered_writes
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 
-NETWORK, LONG_DRAIN_NETWORK = 118, 228
+NETWORK = 118
 SETS = list(product((SERVERS[0], SERVERS[-1]), ACCESS))
 REWRITE_S, KEYS = 6, 100
 
 
 @pytest.fixture(scope="module")
 def programs(tmp_path_factory) -> Path:
-    return short_requests.install(tmp_path_factory.mktemp("requests"))
+    return proxy_clients.install(tmp_path_factory.mktemp("requests"))
 
 
 @pytest.fixture(scope="module", params=SETS, ids=lambda one: f"{one[0].name}-{one[1]}")
@@ -94,14 +94,40 @@ def rewriting(environment: Environment) -> Iterator[None]:
     wait_until(have_finished, what="the rewrites end", timeout_s=60)
 
 
-def test_short_requests_see_only_a_delay(nodes, programs, rounds, limit):
-    with short_requests.running(programs, nodes.environment) as requests:
+def test_clients_that_never_retry_see_only_a_delay(nodes, programs, rounds, limit):
+    with proxy_clients.running(programs, nodes.environment) as requests:
         for _ in range(rounds):
             assert switchover.switch_over(nodes.environment).timing.by_handover
             requests.wait_for_more()
+        delay_s = requests.delay_s
         nodes.run("restart", "--rolling")
-    assert requests.errors == []
-    limit(requests.longest_s, 0.7)
+    limit(delay_s, 0.2)
+
+
+def test_clients_with_the_new_password_notice_no_rotation(nodes, programs):
+    """A client with the old password keeps the first run from finishing."""
+    environment, login = nodes.environment, nodes.environment.accounts.of("redis", "app")
+    with through_proxy(environment) as client:
+        client.send(*login.auth)
+        assert nodes.inv("secrets.rotate", "--only", "app").status == 1
+    environment.reload_secrets()
+    with proxy_clients.running(programs, environment):
+        for user in ("app", "proxy", "replica"):
+            assert f"removed: {user}" in nodes.run("secrets.rotate", "--only", user).out
+    environment.reload_secrets()
+
+
+def test_clients_notice_no_change_of_tls_and_no_new_ca(nodes, programs):
+    inventory = nodes.inv.inventory
+    text = inventory.read_text()
+    plain = text.removesuffix(ACCESS["tls"])
+    with proxy_clients.running(programs, nodes.environment):
+        inventory.write_text(plain + ACCESS["tls"])
+        nodes.run("up")
+        nodes.run("certificates.renew", "--ca")
+        nodes.run("switchover")
+        inventory.write_text(text)
+        nodes.run("up")
 
 
 def test_proxy_listens_to_the_new_master_when_a_switchover_ends(nodes):
@@ -140,10 +166,9 @@ def test_transactions_scripts_and_blocking_pops_get_their_replies(nodes):
 
     def repeat(command) -> list[str]:
         jobs = []
-        while not has_ended.is_set():
-            with suppress(OSError), through_proxy(environment) as client:
-                while not has_ended.is_set():
-                    jobs += command(client).split()
+        with through_proxy(environment) as client:
+            while not has_ended.is_set():
+                jobs += command(client).split()
         return jobs
 
     with ThreadPoolExecutor() as pool, ExitStack() as stack:
@@ -162,23 +187,18 @@ def test_transactions_scripts_and_blocking_pops_get_their_replies(nodes):
 def test_frozen_handover_cuts_no_request_when_it_wakes(nodes, programs, step):
     environment = nodes.environment
     master = environment.node(wait.wait_settled(environment).master)
-    with short_requests.running(programs, environment) as requests, answered_writes(environment):
+    with proxy_clients.running(programs, environment), answered_writes(environment):
         with interrupted_handover.frozen(Path(master.path(guard.CONFIG)), step):
             pause_until(now_s() + 4)
         assert wait.wait_healthy(environment).master != master.name
-    assert requests.errors == []
 
 
-@pytest.mark.parametrize("command", ["INCR writes", "BLPOP nothing 0"])
-def test_long_lived_connection_is_closed_without_an_error_reply(nodes, command):
-    def repeat(client: Connection) -> None:
-        while True:
-            client.send(*command.split())
-
-    with ThreadPoolExecutor() as pool, through_proxy(nodes.environment) as client:
-        work = pool.submit(repeat, client)
+def test_subscriber_is_closed_because_it_may_miss_messages(nodes):
+    with through_proxy(nodes.environment) as client:
+        client.send("SUBSCRIBE", "news")
         nodes.run("switchover")
-        assert isinstance(work.exception(30), ConnectionError)
+        with pytest.raises(ConnectionError):
+            client.send("PING")
 
 
 def test_application_cannot_send_the_messages(nodes):
@@ -189,11 +209,10 @@ def test_application_cannot_send_the_messages(nodes):
 def test_rewrite_does_not_slow_a_planned_handover(nodes, programs, limit):
     environment = nodes.environment
     before = wait.wait_healthy(environment)
-    with short_requests.running(programs, environment) as requests, rewriting(environment):
+    with proxy_clients.running(programs, environment) as requests, rewriting(environment):
         result = handover.request(environment.node(before.master), before.replicas[0].address)
-    assert requests.errors == []
-    limit(requests.longest_s, 1)
-    limit(requests.longest_s - result.held_s, 0.3)
+    limit(requests.delay_s, 1)
+    limit(requests.delay_s - result.held_s, 0.3)
 
 
 def test_rewrite_does_not_slow_the_handover_after_a_crash(nodes, limit):
@@ -217,14 +236,3 @@ def test_switchover_during_a_rewrite_leaves_no_direct_client_hanging(nodes):
             switchover.switch_over(environment)
             with pytest.raises(redis.ConnectionError):
                 connection.can_read(timeout=0.1)
-
-
-def test_longer_drain_lets_requests_of_a_second_finish(tmp_path, programs, time_limit):
-    tables = f"{PROXY_NODE}[proxy]\ndrain_ms = 1500\n"
-    with started(tmp_path / "long-drain.toml", LONG_DRAIN_NETWORK, tables) as nodes:
-        time_limit(switchover.switch_over(nodes.environment).timing.held_s, 1)  # no request waits
-        with short_requests.running(programs, nodes.environment, request_ms=1000) as requests:
-            for _ in range(5):
-                assert switchover.switch_over(nodes.environment).timing.by_handover
-                requests.wait_for_more()
-    assert requests.errors == []

@@ -149,6 +149,7 @@ def test_a_change_of_master_is_noticed_on_both_routes(day: Day) -> None:
     outcome = live_through(day, lambda day, _: day.nodes.run("switchover"))
     problems = [problem.partition(":")[0] for problem in outcome.problems()]
     assert problems == ["the master changed", DIRECT, PROXY]
+    assert outcome.harms[PROXY].counts == (0, 1, 0)  # only the subscriber is closed
     assert outcome.harms[SINGLE].counts == (0, 0, 0)
 
 

@@ -23,7 +23,7 @@ from redis_ha.provision import apply
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
-from tests.suites.support import short_requests
+from tests.suites.support import proxy_clients
 from tests.suites.support.proxy_writers import (
     KEPT,
     NEW,
@@ -46,9 +46,6 @@ IDLE_S = 2.0
 """The time for several health checks of the proxy."""
 MAX_CLIENTS = 20
 """A test opens so many connections itself, so that a check of the proxy that ends frees none."""
-TIME_WAIT = "06"
-MAX_TIME_WAIT = 1000
-"""More sockets than other programs leave, and far fewer than a check every 15 ms would."""
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("proxy_node", "quick_sentinels")]
 
@@ -111,9 +108,9 @@ def host_fault(environment: Environment) -> str:
     return "power" if all(node.is_machine for node in environment.redis_nodes) else "host"
 
 
-@pytest.mark.parametrize(("fault", "max_failed"), [("kill", 0), ("hang", 30), (HOST_LOSS, 30)])
+@pytest.mark.parametrize("fault", ["kill", "hang", HOST_LOSS])
 def test_the_proxy_holds_new_connections_during_a_failover(
-    environment: Environment, save_record: SaveRecord, fault: str, max_failed: int, time_limit
+    environment: Environment, save_record: SaveRecord, fault: str, time_limit
 ) -> None:
     fault = host_fault(environment) if fault == HOST_LOSS else fault
     target = make_target(environment, fault)
@@ -128,8 +125,8 @@ def test_the_proxy_holds_new_connections_during_a_failover(
         [write for write in record.failed(kind) if write.ended_s < held_until_s]
         for kind in (NEW, KEPT)
     )
-    assert len([write for write in new if write.began_s > fault_s]) <= max_failed
-    assert 1 <= len(kept) <= 3
+    assert [write for write in new if write.began_s > fault_s] == []
+    assert len(kept) <= 1  # the write that was under way
     time_limit(max(reconnect_times(record, at_s, target.master).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
 
@@ -145,7 +142,7 @@ def test_the_proxy_follows_a_switchover(
     results = figures(record, start_s, old)
     save_record("proxy", {"fault": "switchover", **results}, f"switchover: {results}")
     assert record.writes_of(NEW)[-1].node == record.writes_of(KEPT)[-1].node == result.new_master
-    assert len(record.failed(NEW)) <= 3  # the proxy detects the change within 0.1 s
+    assert record.failed(NEW) == record.failed(KEPT) == []
     time_limit(max(reconnect_times(record, start_s, old).values()), RECONNECT_S)
     assert record.written_to_old_master() == []
 
@@ -155,6 +152,7 @@ def test_switchovers_run_no_write_without_its_reply(environment: Environment) ->
         for _ in range(3):
             switchover.switch_over(environment)
             writers[0].wait_for_more()
+    assert [error for writer in writers for error in writer.errors] == []
 
 
 def reboot_three_masters(environment: Environment) -> None:
@@ -173,13 +171,12 @@ def test_reboots_run_no_write_without_its_reply(environment: Environment) -> Non
 
 @pytest.mark.night
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes cannot reboot")
-def test_reboots_of_the_master_only_delay_short_requests(
+def test_reboots_of_the_master_only_delay_requests(
     environment: Environment, save_record: SaveRecord, tmp_path: Path
 ) -> None:
-    with short_requests.running(short_requests.install(tmp_path), environment) as requests:
+    with proxy_clients.running(proxy_clients.install(tmp_path), environment) as requests:
         reboot_three_masters(environment)
-    save_record("proxy", {"reboot_s": requests.longest_s}, f"reboots: {requests.longest_s:.2f} s")
-    assert requests.errors == []
+    save_record("proxy", {"reboot_s": requests.delay_s}, f"reboots: {requests.delay_s:.2f} s")
 
 
 @pytest.mark.only_on("docker", "vagrant", reason="local nodes have no network of their own")
@@ -212,24 +209,27 @@ def test_a_restarted_proxy_connects_only_to_the_master(
     time_limit(max(write.took_s for write in record.writes if write.node), RECONNECT_S)
 
 
-def test_a_reloaded_proxy_closes_old_connections_after_a_switchover(
+def test_a_stopped_proxy_first_replies_to_each_write(
     environment: Environment, proxy_node: Node
 ) -> None:
+    with answered_writes(environment) as writers:
+        for _ in range(3):
+            proxy_node.units.restart("proxy")
+            writers[0].wait_for_more()
+
+
+def test_a_connection_outlives_a_reload_and_a_switchover(environment: Environment) -> None:
     limit = environment.topology.table(Proxy).max_connections
-    old = str(query.read_snapshot(environment).master)
-    with forwarded(environment) as address:
-        with closing(Connection(address, environment.secrets.redis)) as old_connection:
-            assert environment.node_at(old_connection.server) is environment.node(old)
-            with writing(environment) as record:
-                provision_proxy(with_proxy(environment, max_connections=limit + 1))
-            result = switchover.switch_over(environment, None)
-            with pytest.raises(OSError, match=r"closed|reset|[Bb]roken"):
-                old_connection.send("PING")
-        with closing(Connection(address, environment.secrets.redis)) as new_connection:
-            assert environment.node_at(new_connection.server) is environment.node(result.new_master)
-    provision_proxy(environment)
-    assert record.failed(NEW) == []
-    assert len(record.failed(KEPT)) <= 1
+    with (
+        forwarded(environment) as address,
+        closing(Connection(address, environment.secrets.redis)) as kept,
+        writing(environment) as record,
+    ):
+        provision_proxy(with_proxy(environment, max_connections=limit + 1))
+        result = switchover.switch_over(environment, None)
+        assert environment.node_at(kept.server) is environment.node(result.new_master)
+        provision_proxy(environment)
+    assert record.failed(NEW) == record.failed(KEPT) == []
 
 
 def test_without_a_majority_of_sentinels_the_proxy_first_holds_and_then_refuses_connections(
@@ -302,17 +302,6 @@ def test_health_checks_of_the_proxy_leave_no_log_lines_and_no_connections(
     assert log_lines(environment) == log
 
 
-def test_health_checks_of_the_proxy_leave_few_sockets_in_time_wait(proxy_node: Node) -> None:
-    """Sockets of an earlier proxy disappear after a minute."""
-    address = socket.inet_aton(proxy_service.address(proxy_node))[::-1].hex().upper()
-
-    def count() -> int:
-        rows = (line.split() for line in proxy_node.run("cat", "/proc/net/tcp").stdout.splitlines())
-        return sum(row[3] == TIME_WAIT and row[1].startswith(address) for row in rows)
-
-    wait_until(count, accept=MAX_TIME_WAIT.__gt__, what="few sockets in TIME_WAIT", timeout_s=75)
-
-
 def test_connections_stay_open_when_the_master_reaches_maxclients(
     environment: Environment, proxy_node: Node
 ) -> None:
@@ -342,7 +331,7 @@ def test_the_log_of_the_proxy_has_no_passwords(environment: Environment, proxy_n
     log = "\n".join(
         line for _, line in logs.merge_logs(logs.log_sources(environment, "proxy"), 10_000)
     )
-    assert "redis/" in log
+    assert str(query.read_snapshot(environment).master) in log
     assert environment.secrets.masked(log) == log
 
 
@@ -380,10 +369,10 @@ def test_a_failed_reload_leaves_the_proxy_as_it_was(
     before, address = proxy_node.read(CONFIG, FORMER_CONFIG), proxy_service.address(proxy_node)
     place = address, environment.topology.table(Proxy).port
     with socket.socket() as occupant, closing(Connection(place, environment.secrets.redis)) as kept:
-        occupant.bind((address, 0))  # it does not listen, so only HAProxy notices it
+        occupant.bind((address, 0))  # it does not listen, so only the proxy notices it
         port = occupant.getsockname()[1]
         moved = with_proxy(environment, port=port)
-        message = rf"HAProxy says: .*cannot bind.*{port}.*restored the previous file; free that"
+        message = rf"cannot listen on \S+:{port}.*restored the previous file; free that"
         with pytest.raises(RedisHaError, match=message):
             provision_proxy(moved)
         assert kept.send("PING") == "PONG"

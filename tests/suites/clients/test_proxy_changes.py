@@ -2,7 +2,7 @@
 
 import socket
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import replace
 
 import pytest
@@ -15,7 +15,8 @@ from redis_ha.operations.status import read_status
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision.scripts import ScriptRun, StepResult
-from tests.suites.support.proxy_writers import KEY, NEW, Connection, forwarded, writing
+from redis_ha.wait import now_s, pause_until
+from tests.suites.support.proxy_writers import KEPT, KEY, NEW, Connection, forwarded, writing
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("quick_sentinels")]
 
@@ -47,10 +48,39 @@ def write(environment: Environment) -> str:
 
 def test_rotation_blames_no_client_for_the_checks_of_the_proxy(environment: Environment) -> None:
     with writing(environment) as record:
-        result = rotation.rotate(environment, "monitor", print, print)
-    assert result == rotation.Rotation(("monitor",))
+        result = rotation.rotate(environment, "proxy", print, print)
+    assert result == rotation.Rotation(("proxy",))
     assert record.writes_of(NEW)
-    assert record.failed(NEW) == []
+    assert record.failed(NEW) == record.failed(KEPT) == []
+
+
+@contextmanager
+def logged_in(environment: Environment) -> Iterator[Connection]:
+    """Yield a connection through the proxy, with the current password of `app`."""
+    with (
+        forwarded(environment) as address,
+        closing(Connection(address, environment.secrets.redis)) as connection,
+    ):
+        connection.send(*environment.accounts.of("redis", "app").auth)
+        yield connection
+
+
+def test_rotation_finds_an_idle_client_behind_the_proxy_and_spares_a_new_one(
+    environment: Environment,
+) -> None:
+    with logged_in(environment):
+        assert [*rotation.rotate(environment, "app", print, print).waiting] == ["app"]
+    with logged_in(environment) as new:
+        pause_until(now_s() + 2)
+        assert rotation.rotate(environment, "app", print, print) == rotation.Rotation(("app",))
+        assert new.send("PING") == "PONG"
+
+
+def test_revoke_cuts_off_a_client_behind_the_proxy(environment: Environment) -> None:
+    with logged_in(environment) as connection:
+        rotation.revoke(environment, "app", print, print)
+        with pytest.raises(ConnectionError):
+            connection.send("PING")
 
 
 @pytest.mark.night
@@ -59,11 +89,11 @@ def test_old_password_stays_until_the_proxy_runs_with_the_new_one(environment: E
         proxy = replace(environment.topology.table(Proxy), status_port=taken.getsockname()[1])
         for _ in range(2):  # the second run finds the new file installed
             with pytest.raises(RedisHaError, match="app1"):
-                rotation.rotate(environment.with_tables(proxy), "monitor", print, print)
+                rotation.rotate(environment.with_tables(proxy), "proxy", print, print)
             environment.reload_secrets()
-            assert environment.secrets.old("user_monitor")
+            assert environment.secrets.old("user_proxy")
             assert write(environment) == "OK"
-    assert rotation.rotate(environment, "", print, print) == rotation.Rotation(("monitor",))
+    assert rotation.rotate(environment, "", print, print) == rotation.Rotation(("proxy",))
     assert write(environment) == "OK"
 
 

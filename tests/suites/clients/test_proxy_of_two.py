@@ -9,10 +9,7 @@ from redis_ha.cluster.judging.processes import ProcessState
 from redis_ha.cluster.reading import query
 from redis_ha.doctor.settings import read_settings
 from redis_ha.faults import target
-from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.nodes.pages import open_page
-from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.doctor import sentinel_majority
 from redis_ha.provision import apply, files
 from redis_ha.wait import wait_until
@@ -31,27 +28,17 @@ def proxy_state(environment: Environment) -> ProcessState:
     return next(state for state in states if state.role == "proxy")
 
 
-def status_page(node: Node) -> str:
-    with (
-        node.forwarded(proxy_service.address(node), 8404) as (host, port),
-        open_page(f"http://{host}:{port}/", timeout_s=5) as answer,
-    ):
-        return str(answer.read().decode())
-
-
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("fault", ["power"])
 def test_the_loss_of_one_of_two_machines_is_explained_before_and_afterwards(
     environment: Environment, fault: str
 ) -> None:
     apply.provision(environment, [roles.registry()["proxy"]], print)
-    (web,) = environment.nodes_with("proxy")
     topology = environment.topology
     (finding,) = sentinel_majority(read_settings(topology, files.planned_texts(topology)))
     assert finding.better == "a third machine with a Sentinel"
     before = wait.wait_healthy(environment)
     assert proxy_state(environment).problem is None
-    assert "a third machine with a Sentinel is the way out" in status_page(web)
     kind = faults.named(fault)
     target_ = target.make_target(environment, "replica", kind.affects, str(before.master))
     with faults.inject(fault, target_):

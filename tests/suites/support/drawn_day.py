@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from os import kill
-from pathlib import Path
 from signal import SIGCONT, SIGSTOP
 from threading import Event
 
@@ -159,11 +158,9 @@ class DrawnSet:
         }[target]
 
     def _pids(self, step: Step) -> list[int]:
-        """Return the processes to stop, with their children: HAProxy serves in a worker."""
+        """Return the processes to stop."""
         roles = (step.detail,) if step.kind == STALL else PROCESSES
-        pids = self.nodes.pids(self._machines(step.target), *roles)
-        children = (Path(f"/proc/{pid}/task/{pid}/children").read_text() for pid in pids)
-        return [*pids, *map(int, " ".join(children).split())]
+        return self.nodes.pids(self._machines(step.target), *roles)
 
     def disturb(self, round_: Round) -> float:
         """Run all steps side by side, and return `Observed.length_s`."""

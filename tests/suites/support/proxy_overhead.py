@@ -33,16 +33,11 @@ class Overhead:
 
 
 def cpu_us(node: Node, role: str) -> int:
-    """Return the processor time of a role's process and its workers."""
+    """Return the processor time of a role's process."""
     (process,) = node.processes.of(role)
-    pid, ticks = str(node.units.pid(process.name)), 0
-    stats = node.run("sh", "-c", "cat /proc/[0-9]*/stat", check=False)  # a process may have ended
-    for line in stats.stdout.splitlines():
-        _, parent, *fields = line.rpartition(")")[2].split()
-        if pid in (line.split()[0], parent):
-            user, system = fields[9:11]
-            ticks += int(user) + int(system)
-    return ticks * TICK_US
+    stat = node.run("cat", f"/proc/{node.units.pid(process.name)}/stat").stdout
+    user, system = stat.rpartition(")")[2].split()[11:13]
+    return (int(user) + int(system)) * TICK_US
 
 
 def measure(environment: Environment) -> list[Overhead]:

@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import partial
 from threading import Event, Thread
 
 import redis
@@ -65,11 +65,10 @@ class Connection:
             self.close()
             raise
 
-    @cached_property
+    @property
     def server(self) -> str:
         """Return the address of the server behind the proxy."""
-        info = dict(pair.split("=", 1) for pair in self.send("CLIENT", "INFO").split())
-        return info["laddr"].rpartition(":")[0]
+        return _server_address(self.send("CLIENT", "INFO"))
 
     def send(self, *words: str) -> str:
         """Send a command; return the reply, the parts of an array separated by spaces.
@@ -95,6 +94,10 @@ class Connection:
     def close(self) -> None:
         self._stream.close()
         self._socket.close()
+
+
+def _server_address(client_info: str) -> str:
+    return client_info.partition(" laddr=")[2].split()[0].rpartition(":")[0]
 
 
 @dataclass(frozen=True)
@@ -258,10 +261,13 @@ def _write_kept(
 def _write(
     environment: Environment, connection: Connection, kind: str, began_s: float, record: ProxyRecord
 ) -> None:
+    """Ask for the server in the transaction of the write, because the connection may move."""
+    connection.send("MULTI")
     connection.send("SET", KEY, str(began_s), "EX", "60")
-    ended_s = now_s()
-    node = environment.node_at(connection.server)
-    record.writes.append(Write(kind, began_s, ended_s, node.name if node else connection.server))
+    connection.send("CLIENT", "INFO")
+    address = _server_address(connection.send("EXEC"))
+    node = environment.node_at(address)
+    record.writes.append(Write(kind, began_s, now_s(), node.name if node else address))
 
 
 @contextmanager
