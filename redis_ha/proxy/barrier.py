@@ -101,7 +101,7 @@ class Barrier:
                 return batch
             self.batches.append(batch)
             self.is_due = True
-        batch.last_s = self._loop.now_s
+        batch.last_s, batch.position = self._loop.now_s, None
         return batch
 
     def send(self) -> None:

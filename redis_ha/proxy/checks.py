@@ -20,6 +20,8 @@ from .loop import Loop
 INFO = encode(("INFO", "server", "clients", "persistence", "replication"))
 RETRY_S = 0.4
 """After this silence, a second connection asks too. TCP retransmits too slowly after an outage."""
+HURRIED_RETRY_S = 0.05
+"""A promotion closes the connection, but during a rewrite Redis 7.0 leaves its socket open."""
 IS_FULL = "ERR max number of clients"
 
 
@@ -46,13 +48,20 @@ class Reading(NamedTuple):
         return Position(self.info["master_replid"], int(self.info["master_repl_offset"]))
 
     @property
+    def is_master(self) -> bool:
+        return self.info["role"] == "master"
+
+    @property
     def is_full(self) -> bool:
         return int(self.info["connected_clients"]) >= int(self.info["maxclients"])
 
     def is_writable(self, min_replicas: int) -> bool:
         info = self.info
-        has_replicas = int(info.get("min_slaves_good_slaves", 0)) >= min_replicas
-        return info["role"] == "master" and info["loading"] == "0" and has_replicas
+        # A server that needs no replicas does not count the good ones.
+        has_replicas = (
+            int(info.get("min_slaves_good_slaves", info["connected_slaves"])) >= min_replicas
+        )
+        return self.is_master and info["loading"] == "0" and has_replicas
 
     def has(self, position: Position) -> bool:
         """Return True if the server has all writes up to a position, also after its promotion."""
@@ -123,12 +132,13 @@ class Check:
         """Open another connection to the server. Raise `OSError` if that fails at once."""
         return Link(self._loop, self.server, self.ca, self.login, name)
 
-    def poll(self) -> None:
+    def poll(self, *, is_hurried: bool) -> None:
         """Ask again, unless a reply is still due."""
         links, waited_s = self._links, self._loop.now_s - self._asked_s
+        retry_s = HURRIED_RETRY_S if is_hurried and links == [self._proven] else RETRY_S
         if links and not links[-1].is_busy:
             self._ask(links[-1])
-        elif not links or (len(links) == 1 and waited_s > RETRY_S):
+        elif not links or (len(links) == 1 and waited_s > retry_s):
             self._ask_on_new_link()
         elif waited_s > self._config.timing.proxy_silence_s:
             links.pop(0).close()
@@ -217,8 +227,9 @@ class RedisCheck(Check):
         return Candidate(is_writable, self.silent_s)
 
     def _store(self, replies: Replies, asked_s: float) -> str:
-        self.reading = Reading(parse_info(replies[0]), asked_s)
-        is_writable = self.reading.is_writable(self._config.min_replicas)
+        reading = Reading(parse_info(replies[0]), asked_s)
+        is_writable = reading.is_writable(self._config.min_replicas)
+        self.reading = reading
         return "is a writable master" if is_writable else "is not a writable master"
 
     def _fail(self, error: OSError, *, is_reachable: bool) -> None:

@@ -100,7 +100,7 @@ class Client:
         self._close_upstream()
         self._downstream.close()
         self._held.clear()
-        self._router.remove(self)
+        self._router.remove(self, self._conversation.reason)
 
     def _receive_requests(self, data: bytes) -> None:
         conversation, master, upstream = self._conversation, self._master, self._upstream
@@ -152,7 +152,7 @@ class Client:
             self._downstream.send(data)
         if held and held[0][0].is_lost:
             held.clear()
-            self._abandon()
+            self._abandon("its write was not confirmed")
         is_usual = self._is_linked and not (self._conversation.is_over or self._is_throttled)
         if not is_usual or self._downstream.backlog:
             self.advance()
@@ -163,9 +163,14 @@ class Client:
             return
         if master is self._master and master.checked_s <= self._lost_s:
             return  # it may be about to step down
-        if (master is self._master and self._was_closed) or not self._has_its_writes(master):
-            self._abandon()
-            return
+        if master is self._master and self._was_closed:
+            self._abandon("the master has closed it")
+        elif not self._has_its_writes(master):
+            self._abandon("the new master may lack its unconfirmed writes")
+        else:
+            self._connect(master)
+
+    def _connect(self, master: Master) -> None:
         is_urgent = self._conversation.unsent or self._master is None
         if len(master.connecting) >= (MAX_CONNECTING if is_urgent else MAX_IDLE_CONNECTING):
             return
@@ -239,7 +244,7 @@ class Client:
         if self._waiting_s is None:
             self._waiting_s = self._loop.now_s
         if router.is_too_late(self._waiting_s, has_left=self._downstream.has_hung_up):
-            conversation.end()
+            conversation.end("no master has taken its commands in time")
             self.advance()
 
     def _finish(self) -> None:
@@ -275,25 +280,21 @@ class Client:
         is_paused = master.final is not None
         self._was_closed = upstream.is_established and not is_paused
         self._detach(is_paused=is_paused)
-        self._router.hurry()
+        self._router.check_soon()
         self.advance()
 
     def _detach(self, *, is_paused: bool = False, has_hung: bool = False) -> None:
         """Give up the server connection, and keep what can continue on another one."""
         self._close_upstream()
         self._lost_s = self._loop.now_s
-        is_paused &= not self._has_passed_end
-        if (
-            not self._conversation.rewind(is_paused=is_paused, has_hung=has_hung)
-            or self._has_passed_end
-        ):
+        self._conversation.rewind(is_paused=is_paused, has_hung=has_hung)
+        if self._has_passed_end:
             self._conversation.end()
 
-    def _abandon(self) -> None:
+    def _abandon(self, reason: str) -> None:
         """End the connection without any further reply."""
         self._close_upstream()
-        self._conversation.end()
-        self._conversation.farewell = b""
+        self._conversation.end(reason)
 
     def _close_upstream(self) -> None:
         if self._upstream:

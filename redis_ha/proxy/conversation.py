@@ -33,11 +33,15 @@ class Conversation:
         is_refused: a former master has refused the pending requests, so they have not run.
         is_replaying: the session is being restored on a new connection.
         farewell: the error with which the connection ends.
+        reason: why the proxy has ended it; empty if the client has.
     """
 
     is_opaque = is_over = is_refused = is_replaying = _has_opaque_write = False
+    _is_cut = False
+    """The rest of a large request has been dropped."""
     unsent_size = _copy_size = _replay_errors = 0
     farewell = _tail = b""
+    reason = ""
 
     def __init__(self, carryover: Carryover) -> None:
         self.session = Session(carryover)
@@ -47,19 +51,23 @@ class Conversation:
 
     @property
     def is_window_full(self) -> bool:
-        """True if the copies of the pending requests have reached their limit."""
-        return self._copy_size > COPY_LIMIT
+        """True if further requests should wait for replies, so that the connection can move.
+
+        Those behind a blocking command could otherwise run at any time, even during a change.
+        """
+        is_behind_block = self.pending and self.pending[-1].may_block and not self.is_over
+        return self._copy_size > COPY_LIMIT or bool(is_behind_block)
 
     @property
     def is_blocked(self) -> bool:
         """True if the next reply is that of a blocking command."""
         if not self.pending or self.session.transaction or self._scanner.missing:
             return False
-        return commands.timeout_position(self.pending[0].name, self.pending[0].args) is not None
+        return self.pending[0].may_block
 
     @property
     def may_never_reply(self) -> bool:
-        return self.is_opaque or self.is_blocked or self._parser.is_streaming
+        return self.is_opaque or self.is_blocked or self._is_cut or self._parser.is_streaming
 
     @property
     def is_reusable(self) -> bool:
@@ -77,10 +85,13 @@ class Conversation:
             self.farewell = b"-ERR Protocol error: %s\r\n" % problem.encode("latin-1")
             self.is_over = True
 
-    def end(self) -> None:
+    def end(self, reason: str = "") -> None:
         """Drop the unsent requests, and take no further ones."""
+        self._is_cut |= any(not request.count for request in self.unsent)
         self.unsent.clear()
-        self.unsent_size, self.is_over = 0, True
+        self.unsent_size, self.farewell = 0, b""
+        self.reason = self.reason if self.is_over else reason
+        self.is_over = True
 
     def take_requests(self, highest_effect: int, is_reading: bool) -> bytes:
         """Return the bytes that may go to the server now.
@@ -91,7 +102,7 @@ class Conversation:
         parts: list[bytes] = []
         while unsent and (request := unsent[0]).effect <= highest_effect:
             size = len(request.data)
-            if self._copy_size > COPY_LIMIT and is_reading and request.count:
+            if self.pending and is_reading and request.count and self.is_window_full:
                 break
             if request.name and not self._prepare(request):
                 break
@@ -131,8 +142,8 @@ class Conversation:
             start = end
         return b"".join(parts), has_write
 
-    def rewind(self, *, is_paused: bool, has_hung: bool) -> bool:
-        """Make the pending requests unsent again; if one may have run, end and return False.
+    def rewind(self, *, is_paused: bool, has_hung: bool) -> None:
+        """Make the pending requests unsent again, or end if it cannot continue elsewhere.
 
         Args:
             is_paused: the server was paused, so it has not served a blocking command.
@@ -141,16 +152,15 @@ class Conversation:
         if self.is_replaying:
             self.pending.clear()
         has_not_run = self.is_refused or (is_paused and self.is_blocked)
-        can_move = self._can_move() and (has_not_run or self._can_repeat(has_hung=has_hung))
-        if can_move:
-            self._requeue(is_repeated=not (has_not_run and self.is_blocked))
+        if not self._can_move():
+            self.end("its state cannot move")
+        elif not (has_not_run or self._can_repeat(has_hung=has_hung)):
+            self.end("a command may have run")
         else:
-            self.end()
-            self.farewell = b""
+            self._requeue(is_repeated=not (has_not_run and self.is_blocked))
         self.pending.clear()
         self._scanner, self._tail, self._copy_size = ReplyScanner(), b"", 0
         self.is_refused = self.is_replaying = False
-        return can_move
 
     def replay(self) -> bytes:
         """Return the commands that restore the session. Their replies do not reach the client."""
@@ -171,7 +181,7 @@ class Conversation:
                 raise WrongResult
             return is_cut or self.session.prepare(request, is_settled=not self.pending)
         except WrongResult:
-            self.end()
+            self.end("a command needs what only the former master had")
             return False
 
     def _is_moved_wait(self, request: Request) -> bool:
@@ -179,7 +189,7 @@ class Conversation:
 
     def _expect_without_copy(self, request: Request) -> None:
         request.data, request.is_whole = b"", False
-        is_large = self.is_window_full and sum(map(len, request.args)) > MAX_ARGUMENT_BYTES
+        is_large = self._copy_size > COPY_LIMIT and sum(map(len, request.args)) > MAX_ARGUMENT_BYTES
         if is_large or len(self.pending) > MAX_PENDING:
             self._become_opaque()
         last = self.pending[-1] if self.pending else None
@@ -251,7 +261,7 @@ class Conversation:
             self.is_replaying = False
             if request.errors != self._replay_errors:
                 self.session.is_pinned = True
-                self.end()
+                self.end("the master has refused its login or its state")
 
     def _is_refusal(self, request: Request, reply: bytes) -> bool:
         """Return True if a reply proves that no pending request has run, and they can move."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -92,15 +92,15 @@ class Master:
         loop: Loop,
         check: RedisCheck,
         first: Reading,
+        notices: Notices,
         statistics: Statistics,
-        on_change: Callable[[], None],
     ) -> None:
         self._loop, self.check, self.first = loop, check, first
         self.began_s, self.checked_s = loop.now_s, first.asked_s
         self.clients: set[Client] = set()
         self.connecting: set[Client] = set()
         self.pool, self.barrier = Pool(loop), Barrier(loop, check, first, statistics)
-        self.notices = Notices(loop, check, on_change)
+        self.notices = notices
 
     @property
     def is_gone(self) -> bool:
@@ -112,7 +112,6 @@ class Master:
         self.barrier.configure(config.min_replicas)
         if config.confirms:  # tests the rights, and makes the replicas report their offsets
             self.barrier.cover()
-        self.notices.renew()
         self.pool.trim()
 
     def connect(self) -> ServerChannel:
@@ -123,7 +122,6 @@ class Master:
         """Take the latest readings, in which it is still the master."""
         self.checked_s, self.is_late = reading.asked_s, is_late
         self.barrier.review(others)
-        self.notices.poll()
         is_held = bool(self.notices.step)
         self.pool.trim(0 if is_held or reading.is_full else POOL_S)
         self._answer_notice(reading)
@@ -136,7 +134,6 @@ class Master:
     def end(self) -> None:
         """End its tenure. Replies that are under way may still arrive."""
         self.ended_s, self.highest_effect, self.is_open = self._loop.now_s, NOTHING, False
-        self.notices.close()
         self.pool.trim()
         self.barrier.end(keeps_located=True)
 

@@ -11,7 +11,7 @@ from functools import lru_cache
 
 from redis_ha.guard.stream import encode
 
-from .commands import CONTAINERS, NOTHING, PLAIN, SCRIPTS, effect_of
+from .commands import CONTAINERS, NOTHING, PLAIN, SCRIPTS, effect_of, timeout_position
 
 COPY_LIMIT = 256 * 1024
 """A larger request is forwarded in pieces as it arrives."""
@@ -53,7 +53,7 @@ class Request:
 
     name = reply = substitute = b""
     args: tuple[bytes, ...] = ()
-    is_whole, is_repeated = True, False
+    is_whole, is_repeated, may_block = True, False, False
     answered = errors = 0
     sent_s = 0.0
 
@@ -217,6 +217,7 @@ def _classify(data: bytes) -> Request:
     request = Request(data, effect_of(name))
     request.name = name
     request.args = tuple(words if name in SCRIPTS else _read_words(data, 0)[0])
+    request.may_block = timeout_position(name, request.args) is not None
     return request
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import socket
+from collections import Counter
 from typing import TypeVar
 
 from .barrier import OVERDUE_S, Statistics
@@ -15,6 +16,7 @@ from .commands import WRITE
 from .config import Config, Server
 from .loop import Loop
 from .master import Master
+from .notices import Notices
 
 CHECK_S, HURRIED_CHECK_S = 0.1, 0.005
 """The interval of the checks, and the one for `HURRY_S` after something has changed."""
@@ -39,6 +41,7 @@ class Router:
 
     master: Master | None = None
     choice = Choice()
+    _is_check_wanted = False
 
     def __init__(self, loop: Loop, config: Config) -> None:
         self.loop, self.carryover, self.statistics = loop, Carryover(), Statistics()
@@ -48,6 +51,8 @@ class Router:
         self.sentinels: dict[Server, SentinelCheck] = {}
         self.former_s: dict[str, float] = {}
         self._lingering: list[Master] = []
+        self._closed: Counter[str] = Counter()
+        self._notices: dict[RedisCheck, Notices] = {}
         self._started_s = self.changed_s = self.due_s = self._swept_s = loop.now_s
         self._hurry_s = self._polled_s = float("-inf")
         self.blocked_s: float | None = loop.now_s
@@ -74,6 +79,8 @@ class Router:
         self.config, self.confirms = config, config.confirms
         self.servers = self._renew(self.servers, config.servers, RedisCheck)
         self.sentinels = self._renew(self.sentinels, config.sentinels, SentinelCheck)
+        for notices in self._notices.values():
+            notices.renew()
         if self.master:
             self.master.configure(config)
         self.hurry()
@@ -84,14 +91,26 @@ class Router:
         self.clients.add(client)
         client.advance()
 
-    def remove(self, client: Client) -> None:
-        """Forget a closed client."""
+    def remove(self, client: Client, reason: str) -> None:
+        """Forget a closed client. If the proxy has closed it, count that for the log."""
+        if reason:
+            self._closed[reason] += 1
         self.clients.discard(client)
         self.waiting.pop(client, None)
+
+    def log_closed(self) -> None:
+        """Log why connections have been closed since the last call."""
+        for reason, count in self._closed.items():
+            logging.info("closed connections: %d, because %s", count, reason)
+        self._closed.clear()
 
     def hurry(self) -> None:
         """Check more often for a while, because the master may be changing."""
         self._hurry_s = self.due_s = self.loop.now_s
+
+    def check_soon(self) -> None:
+        """Bring the next checks forward, because the master has closed a connection."""
+        self._is_check_wanted, self.due_s = True, self.loop.now_s
 
     def is_too_late(self, since_s: float, *, has_left: bool) -> bool:
         """Return True if a client must not wait any longer.
@@ -107,6 +126,7 @@ class Router:
     def update(self) -> None:
         """Ask the servers that are due, act on their replies, and serve the waiting clients."""
         now_s, before = self.loop.now_s, self._gate()
+        self._listen()
         self._follow_choice()
         for master in self._lingering:
             master.linger(self._readings_besides(master))
@@ -116,8 +136,7 @@ class Router:
             self.blocked_s = None
         elif self.blocked_s is None:
             self.blocked_s = now_s
-        interval_s = HURRIED_CHECK_S if self._is_hurried() else CHECK_S
-        self.due_s = now_s + self._poll(interval_s)
+        self.due_s = self._poll()
         sweep_s = HURRIED_CHECK_S if is_open else CHECK_S
         if self.waiting and (self._gate() != before or now_s - self._swept_s >= sweep_s):
             self._swept_s = now_s
@@ -134,20 +153,34 @@ class Router:
         is_overdue = master and OVERDUE_S < master.barrier.age_s < HURRY_S
         return bool(is_overdue or self._lingering) or self.loop.now_s - self._hurry_s < HURRY_S
 
-    def _poll(self, interval_s: float) -> float:
-        """Ask all servers together, which saves wake-ups; return the time until the next turn."""
+    def _poll(self) -> float:
+        """Ask all servers together, which saves wake-ups; return when to do it again."""
+        is_hurried = self._is_hurried()
+        interval_s = HURRIED_CHECK_S if is_hurried or self._is_check_wanted else CHECK_S
         if self.loop.now_s - self._polled_s >= interval_s:
-            self._polled_s = self.loop.now_s
+            self._polled_s, self._is_check_wanted = self.loop.now_s, False
             for check in self.checks:
-                check.poll()
-        return self._polled_s + interval_s - self.loop.now_s
+                check.poll(is_hurried=is_hurried)
+        return self._polled_s + interval_s
+
+    def _listen(self) -> None:
+        """Subscribe on each server that calls itself master. The monitor looks for us there."""
+        masters = [one for one in self.servers.values() if one.reading and one.reading.is_master]
+        for check in self._notices.keys() - masters:
+            self._notices.pop(check).close()
+        for check in masters:
+            if check not in self._notices:
+                self._notices[check] = Notices(self.loop, check, self._notice)
+            self._notices[check].poll()
 
     def _follow_choice(self) -> None:
         candidates = {server: check.candidate for server, check in self.servers.items()}
         self.choice = choose(self.config, candidates, self.votes)
         check = self.servers[self.choice.master] if self.choice.master else None
         reading, master = check and check.reading, self.master
-        if master and not (reading and reading.identity == master.first.identity):
+        if master and not (
+            check is master.check and reading and reading.identity == master.first.identity
+        ):
             self._end(master)
         if check and reading:
             self._update_master(self.master or self._begin(check, reading), reading)
@@ -159,7 +192,9 @@ class Router:
 
     def _begin(self, check: RedisCheck, reading: Reading) -> Master:
         logging.info("forwarding to %s", check.server.name)
-        master = self.master = Master(self.loop, check, reading, self.statistics, self._notice)
+        master = self.master = Master(
+            self.loop, check, reading, self._notices[check], self.statistics
+        )
         master.configure(self.config)
         self.carryover.cursors.expire()
         self.changed_s = self.loop.now_s
@@ -184,7 +219,7 @@ class Router:
             self.hurry()
 
     def _take_result(self, has_changed: bool) -> None:
-        if has_changed or self.blocked_s is not None or self._is_hurried():
+        if has_changed or self.waiting or self.blocked_s is not None or self._is_hurried():
             self.due_s = self.loop.now_s
         if has_changed:
             self.hurry()

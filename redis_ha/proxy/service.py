@@ -136,6 +136,7 @@ class Service:
         if now_s - self._tidied_s < 1:
             return
         self._tidied_s = now_s
+        router.log_closed()
         if limit_s := router.config.idle_timeout_s:
             for client in [one for one in router.clients if now_s - one.active_s > limit_s]:
                 client.close()

@@ -1,4 +1,4 @@
-"""When the proxy closes connections, lets them wait, and leaves them alone."""
+"""When the proxy takes a server as the master, gives it up, and lets clients wait."""
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -17,12 +17,12 @@ from tests.suites.support.bare_proxy import NETWORK, NODES, REDIS_PORT, BareProx
 from tests.suites.support.local_set import started
 from tests.suites.support.lost_machine import frozen
 from tests.suites.support.proxy_writers import Connection
+from tests.suites.support.raw_client import RawClient
 from tests.suites.support.slow_network import delayed
 
 SENTINELS = tuple(f"sentinel-{name}" for name in NODES)
 STALL_S = 1.0
 """The time for several health checks."""
-CLOSED = r"closed|reset|[Bb]roken"
 PASSWORDS = {
     "spaces": "pass word",
     "quotes": "\"two\" 'kinds'",
@@ -50,27 +50,32 @@ def bare(tmp_path: Path) -> Iterator[BareProxy]:
         yield bare
 
 
-def assert_closed(connection: Connection) -> None:
-    with pytest.raises(OSError, match=CLOSED):
-        connection.send("PING")
+def subscriber(bare: BareProxy) -> RawClient:
+    """Return a connection that cannot move, so that it shows when the proxy gives up its master."""
+    client = bare.raw()
+    client.call("SUBSCRIBE news")
+    return client
+
+
+def assert_closed(client: RawClient) -> None:
+    assert client.read_to_end() == b""
 
 
 def test_late_checks_close_nothing(bare: BareProxy) -> None:
-    connection = bare.client()
+    client = subscriber(bare)
     for stalled in (("redis1",), SENTINELS, ("proxy",)):
         with bare.frozen(*stalled):
             pause_until(now_s() + STALL_S)
-        assert connection.send("PING") == "PONG"
+        assert b"pong" in client.call("PING")
         assert bare.client().server == bare.address("redis1")
 
 
-def test_a_healthy_proxy_logs_no_alert(tmp_path: Path) -> None:
-    with BareProxy(tmp_path) as bare:
-        bare.start(redis2=f"replicaof {bare.address('redis1')} 6379\nmasterauth {bare.password}")
-        pause_until(now_s() + STALL_S)
-        log = bare.log.read_text()
-    assert "master_redis2/redis2 is DOWN" in log
-    assert "ALERT" not in log
+def test_a_healthy_proxy_logs_each_result_once(bare: BareProxy) -> None:
+    bare.wait_for(lambda status: status.votes == {"redis1": 3} and len(status.writable) == 3)
+    log = bare.log.read_text()
+    pause_until(now_s() + STALL_S)
+    assert "forwarding to redis1" in log
+    assert bare.log.read_text() == log
 
 
 def test_a_new_connection_waits_for_a_late_master(bare: BareProxy) -> None:
@@ -89,19 +94,16 @@ def tell_proxy(bare: BareProxy, message: str) -> None:
         wait_until(lambda: int(master.send(*command)), what="the proxy listens", timeout_s=30)
 
 
-def test_a_handover_that_dies_delays_new_connections_briefly(bare: BareProxy, time_limit) -> None:
-    def delay_s(message: str, logged: str) -> float:
-        known, start_s = len(bare.log.read_text()), now_s()
+def test_a_handover_that_dies_delays_requests_briefly(bare: BareProxy, time_limit) -> None:
+    def delay_s(message: str) -> float:
+        start_s = now_s()
         tell_proxy(bare, message)
-        wait_until(lambda: logged in bare.log.read_text()[known:], what=logged, timeout_s=30)
-        assert bare.client().server == bare.address("redis1")
+        wait_until(lambda: f": {message}" in bare.log.read_text(), what=message, timeout_s=30)
+        assert connection.send("INCR", "n")
         return now_s() - start_s
 
     connection = bare.client()
-    held_s = delay_s(drain.HOLD, " redis/redis1 is stopping")
-    assert connection.send("PING") == "PONG"
-    closed_s = delay_s(drain.CLOSE, " redis/redis1 is DOWN")
-    assert_closed(connection)
+    held_s, closed_s = delay_s(drain.HOLD), delay_s(drain.CLOSE)
     assert min(held_s, closed_s) > 0.7
     time_limit(held_s + closed_s, 3)
 
@@ -123,6 +125,7 @@ def test_key_names_cannot_imitate_the_messages(bare: BareProxy) -> None:
             master.send("SET", key, "value")
         pause_until(now_s() + STALL_S)
     assert connection.send("PING") == "PONG"
+    assert "planned change" not in bare.log.read_text()
 
 
 def test_a_minority_of_sentinels_changes_nothing(bare: BareProxy) -> None:
@@ -136,7 +139,7 @@ def test_a_minority_of_sentinels_changes_nothing(bare: BareProxy) -> None:
 def test_a_silent_master_loses_its_clients_when_most_sentinels_name_another(
     bare: BareProxy,
 ) -> None:
-    connection = bare.client()
+    connection = subscriber(bare)
     with ThreadPoolExecutor() as pool, bare.frozen("redis1", "sentinel-redis1"):
         bare.wait_for(lambda status: status.is_late)
         waiting = pool.submit(bare.client)
@@ -147,7 +150,7 @@ def test_a_silent_master_loses_its_clients_when_most_sentinels_name_another(
 
 
 def test_a_server_that_is_no_master_loses_its_clients(bare: BareProxy) -> None:
-    connection = bare.client()
+    connection = subscriber(bare)
     with bare.redis("redis1") as master:
         master.send("REPLICAOF", bare.address("redis2"), "6379")
     bare.wait_for(lambda status: status.master is None)
@@ -160,10 +163,35 @@ def test_a_master_that_lacks_its_replica_loses_its_clients(tmp_path: Path) -> No
             redis1="min-replicas-to-write 1\nmin-replicas-max-lag 60\nrepl-diskless-sync-delay 0",
             redis2=f"replicaof {bare.address('redis1')} 6379\nmasterauth {bare.password}",
         )
-        connection = bare.client()
+        connection = subscriber(bare)
         bare.kill("redis2")
         bare.wait_for(lambda status: status.master is None)
         assert_closed(connection)
+
+
+def test_a_master_that_needs_no_replicas_any_more_keeps_its_clients(tmp_path: Path) -> None:
+    """`up` changes the servers before the proxies."""
+    with BareProxy(tmp_path, min_replicas=1) as bare:
+        bare.start_replicated()
+        client = subscriber(bare)
+        bare.client().send("CONFIG", "SET", "min-replicas-to-write", "0")
+        assert client.is_silent()
+
+
+def test_without_a_master_commands_wait_and_idle_connections_stay(bare: BareProxy) -> None:
+    bare.reload(grace_s=1)
+    busy, idle = bare.raw(), bare.raw()
+    bare.name_master("redis2", "redis1")
+    bare.name_master("redis3", "redis2")
+    bare.wait_for(lambda status: status.master is None)
+    busy.send("INCR n")
+    assert_closed(busy)
+    assert_closed(bare.enter_context(closing(RawClient((bare.node.address, REDIS_PORT)))))
+    with bare.admin("redis1") as master:
+        assert drain.listeners(master)  # the monitor must not report the proxy as dead
+    bare.name_master("redis1", *NODES)
+    bare.wait_for(lambda status: status.master == "redis1")
+    assert idle.call("INCR n") == b":1\r\n"
 
 
 @pytest.mark.parametrize(
@@ -180,7 +208,7 @@ def test_connections_are_closed_after_a_silence(
     with BareProxy(tmp_path, down_after_ms=2000) as bare:
         bare.start()
         bare.set_in_sentinels("quorum", quorum, "down-after-milliseconds", "1000")
-        connection = bare.client()
+        connection = subscriber(bare)
         with bare.frozen(*silent):
             start_s = now_s()
             bare.wait_for(lambda status: status.master is None)
@@ -265,7 +293,10 @@ def test_the_proxy_starts_before_the_machine_has_its_extra_address(
 
 def test_the_proxy_needs_two_open_files_for_each_connection(tmp_path: Path) -> None:
     with BareProxy(tmp_path, max_connections=1500) as bare:
-        bare.start_proxy("prlimit", "--nofile=4000")
+        bare.start_proxy("prlimit", "--nofile=3000")
+        assert bare.processes["proxy"].wait(30) == 2
+        assert "cannot start: it needs 3200 open files" in bare.log.read_text()
+        bare.start_proxy("prlimit", "--nofile=1024:3200")
         bare.wait_for(lambda status: status.is_ready)
 
 
