@@ -1,4 +1,4 @@
-"""Search for lost writes: random steps on real local nodes, under a writer with WAIT."""
+"""Search for lost writes: random steps on real local nodes, under writers with WAIT and without."""
 
 import argparse
 import json
@@ -84,10 +84,10 @@ def main(words: list[str] | None = None) -> int:
     passed = json.loads(journal.read_text()) if options.resume and journal.exists() else []
     deadline_s = now_s() + 60 * (options.minutes or math.inf)
     failures = 0
+    has_proxy = (options.checkout / "redis_ha/proxy").is_dir()  # HAProxy confirmed no write
     for number in islice(count(1), options.sequences or (None if options.minutes else 1)):
-        plan = Plan.draw(
-            f"{options.seed}/{number}", names, options.steps, handover=options.handover
-        )
+        seed = f"{options.seed}/{number}"
+        plan = Plan.draw(seed, names, options.steps, handover=options.handover, proxy=has_proxy)
         if now_s() >= deadline_s:
             break
         if str(plan) in passed:

@@ -37,6 +37,7 @@ RECORDS = PROJECT / "reports" / "soak"
 REDIS, SENTINEL, GUARD = "redis", "sentinel", "guard"
 MACHINE = (REDIS, SENTINEL, GUARD)
 REDIS_PORT, SENTINEL_PORT = 6379, 26379
+PROXY_NODE, PROXY_HOST = "app1", 31
 MASTER_NAME = "mymaster"
 DOWN_AFTER_S = 1
 NETWORKS = 250
@@ -52,6 +53,8 @@ class Setup:
     Args:
         size: the number of Redis nodes. Further nodes make at least three Sentinels.
         min_replicas: the number of replicas that confirm a write.
+        proxy: one more node has a proxy.
+        package: a name of `tests.servers`, which selects the server on machines.
     """
 
     size: int = 3
@@ -62,6 +65,9 @@ class Setup:
     maxmemory_mb: int = 256
     down_after_s: float = DOWN_AFTER_S
     failover_timeout_s: int = 3
+    proxy: bool = False
+    confirm_writes: bool = True
+    package: str = ""
     handover: bool = False
 
     @property
@@ -89,6 +95,12 @@ class Setup:
             },
             "backup": {"history_hours": 1} if self.history else {},
         }
+        if not self.confirm_writes:
+            tables["proxy"] = {"confirm_writes": False}
+        if self.package.startswith("valkey"):
+            tables["redis"]["product"] = "valkey"
+        elif self.package.startswith("redis-7"):
+            tables["docker"] = {"system": "bookworm"}
         nodes = [
             {"name": name, "host": host, "sentinels": [SENTINEL_PORT]}
             | (
@@ -98,6 +110,8 @@ class Setup:
             )
             for host, name in enumerate(self.machines, 11)
         ]
+        if self.proxy:
+            nodes.append({"name": PROXY_NODE, "host": PROXY_HOST, "roles": ["proxy"]})
         sections = [*tables.items(), *(("[nodes]", node) for node in nodes)]
         return "".join(
             f"[{title}]\n" + "".join(f"{key} = {json.dumps(table[key])}\n" for key in table)
@@ -136,7 +150,8 @@ class Nodes:
         return self.setup.names
 
     def address(self, name: str) -> str:
-        return f"{self.network}.{11 + self.setup.machines.index(name)}"
+        host = PROXY_HOST if name == PROXY_NODE else 11 + self.setup.machines.index(name)
+        return f"{self.network}.{host}"
 
     def run(self, task: str, *words: str, timeout_s: float = TIMEOUT_S) -> Result:
         """Run a command with the inventory of the present setup."""
@@ -177,6 +192,7 @@ class Nodes:
         secrets = json.loads((self.folder / "secrets.json").read_text())
         has_users = read_phase(self.folder) in (Phase.ADDING, Phase.USERS)
         authority = self.folder / "certificates" / "ca.crt"
+        has_tls = authority.exists() and name != PROXY_NODE
         return connect(
             self.address(name),
             REDIS_PORT if role == REDIS else SENTINEL_PORT,
@@ -184,7 +200,7 @@ class Nodes:
             timeout_s,
             name=None,
             user=user if has_users else None,
-            tls=client_context(authority.read_text()) if authority.exists() else None,
+            tls=client_context(authority.read_text()) if has_tls else None,
             may_be_plain=True,
         )
 

@@ -33,11 +33,17 @@ class Plan:
 
     @classmethod
     def draw(
-        cls, seed: str, servers: Sequence[str], length: int, *, handover: bool = False
+        cls,
+        seed: str,
+        servers: Sequence[str],
+        length: int,
+        *,
+        handover: bool = False,
+        proxy: bool = True,
     ) -> Self:
         random = Random(seed)
         setup = Setup(*random.choice(SIZES), users=random.random() < 0.6, tls=random.random() < 0.3)
-        setup = replace(setup, maxmemory_mb=MAXMEMORY_MB, handover=handover)
+        setup = replace(setup, maxmemory_mb=MAXMEMORY_MB, proxy=proxy, handover=handover)
         names = [name for name in STEPS if handover or name not in HANDOVER]
         weights = [STEPS[name].weight for name in names]
         steps = []

@@ -88,7 +88,7 @@ def backup_and_restore(trial: Trial, _: list[str]) -> None:
     with TemporaryDirectory() as folder:
         backup = trial.run("backup", "--to", folder, "--json")
         if backup.status == 0 and trial.run("restore", backup.record["path"], "--yes").status != 2:
-            trial.excused |= trial.writer.sent_since(since_s)
+            trial.excused |= trial.writer.run_since(since_s)
 
 
 def undo(trial: Trial, _: list[str]) -> None:
@@ -125,7 +125,7 @@ def up_from_backup(trial: Trial, _: list[str]) -> None:
         backup = trial.run("backup", "--to", folder, "--json")
         if backup.status or trial.run("down").status:
             return
-        trial.excused |= trial.writer.sent_since(since_s)
+        trial.excused |= trial.writer.run_since(since_s)
         for name in nodes.setup.machines:
             shutil.rmtree(nodes.folder / name)
         if (result := trial.apply_inventory("up", "--from", backup.record["path"])).status:
@@ -225,7 +225,7 @@ def power_cut(trial: Trial, names: list[str]) -> None:
     since_s = now_s() - 1
     stop(*MACHINE)(trial, trial.nodes.setup.machines)
     last_second = trial.writer.sent_since(since_s)
-    trial.excused |= last_second
+    trial.excused |= trial.writer.run_since(since_s)
     for disk in trial.disks.values():
         disk.cut(last_second)
     trial.nodes.start(names, *MACHINE)
@@ -327,7 +327,7 @@ def without_writer(action: Action) -> Action:
     """Pause the application, for a step that cuts off a master that still takes writes."""
 
     def paused(trial: Trial, names: list[str]) -> None:
-        with trial.writer.pause:
+        with trial.writer.paused():
             action(trial, names)
 
     return paused

@@ -8,7 +8,7 @@ import pytest
 
 from redis_ha.wait import wait_until
 from tests.contract.inv import Result
-from tests.soak.nodes import MACHINE, REDIS, REDIS_PORT, Nodes, Setup, started
+from tests.soak.nodes import MACHINE, PROXY_NODE, REDIS, REDIS_PORT, Nodes, Setup, started
 from tests.soak.steps import take
 from tests.soak.trial import Trial, Violation, may_ask
 from tests.soak.writer import RETURNS_S
@@ -16,7 +16,7 @@ from tests.soak.writer import RETURNS_S
 
 @pytest.fixture(scope="module")
 def nodes() -> Iterator[Nodes]:
-    with started(Setup(size=1, min_replicas=0)) as nodes:
+    with started(Setup(size=1, min_replicas=0, proxy=True)) as nodes:
         yield nodes
 
 
@@ -32,8 +32,29 @@ def trial(nodes: Nodes) -> Trial:
 def test_one_missing_write_is_a_loss(trial: Trial) -> None:
     trial.check_writes()
     assert trial.nodes.ask("redis1", "DEL", f"soak:{min(trial.writer.confirmed)}.")
-    with pytest.raises(Violation, match="confirmed writes are lost: 1 of 12"):
+    with pytest.raises(Violation, match="confirmed writes are lost: 1 of 14"):
         trial.check_writes()
+
+
+def test_write_through_the_proxy_must_stay(trial: Trial) -> None:
+    assert trial.writer.write_through_proxy()
+    assert trial.nodes.ask("redis1", "DEL", f"soak:{max(trial.writer.confirmed)}.")
+    with pytest.raises(Violation, match="confirmed writes are lost: 1 of 13"):
+        trial.check_writes()
+
+
+def test_write_through_the_proxy_that_finds_its_key_has_run_twice(trial: Trial) -> None:
+    assert trial.nodes.ask("redis1", "SET", f"soak:{max(trial.writer.sent) + 1}.", "x")
+    assert trial.writer.write_through_proxy()
+    with pytest.raises(Violation, match="writes through the proxy ran twice"):
+        trial.check_writes()
+
+
+def test_proxy_that_takes_no_writes_has_not_reached_its_end(trial: Trial) -> None:
+    trial.nodes.kill([PROXY_NODE], "proxy")
+    with pytest.raises(Violation, match="the proxy takes no writes"):
+        trial.check_writes(timeout_s=2)
+    trial.nodes.start([PROXY_NODE], "proxy")
 
 
 def test_only_the_destruction_of_the_last_copy_excuses_a_write(trial: Trial) -> None:

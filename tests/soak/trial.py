@@ -72,7 +72,7 @@ class Trial:
         nodes = self.nodes
         running = set(names) & set(nodes.answering(REDIS))
         without_file = [name for name in running if nodes.info(name).get("aof_enabled") == 0]
-        with self.writer.pause if without_file else nullcontext():
+        with self.writer.paused() if without_file else nullcontext():
             for name in without_file:
                 self._unsaved |= dict.fromkeys(nodes.pids([name], REDIS), in_memory(nodes, name))
             nodes.signal(SIGSTOP, names, *roles)
@@ -179,6 +179,10 @@ class Trial:
         nodes = self.nodes
         if not self.writer.write(1, timeout_s):
             raise Violation("`up` does not end the state", "no master takes writes")
+        if nodes.setup.proxy and not self.writer.write_through_proxy(timeout_s):
+            raise Violation("`up` does not end the state", "the proxy takes no writes")
+        if repeated := self.writer.repeated:
+            raise Violation("writes through the proxy ran twice", f"numbers {sorted(repeated)}")
         if nodes.setup.min_replicas < nodes.setup.size // 2:
             return
         owed = self._owed()

@@ -1,4 +1,4 @@
-"""An application that writes numbered keys, and remembers those that `WAIT` has confirmed."""
+"""An application that writes numbered keys, and remembers those that `WAIT` or a proxy confirms."""
 
 import re
 from collections.abc import Iterator
@@ -10,7 +10,7 @@ import redis
 
 from redis_ha.cluster.reading.client import send
 from redis_ha.wait import now_s, poll
-from tests.soak.nodes import MIB, Nodes
+from tests.soak.nodes import MIB, PROXY_NODE, Nodes
 
 KEY = re.compile(rb"soak:(\d+)\.")
 """A key, also in the files of Redis: it is too short for their compression."""
@@ -25,6 +25,7 @@ RETURNS_S = 90
 BALLAST = "ballast"
 MSET_WHEN_FULL = "#!lua flags=allow-oom\nreturn redis.call('MSET', unpack(ARGV))"
 """A full server still takes some writes, such as DEL and LPOP. This one leaves keys to count."""
+SETNX_WHEN_FULL = "#!lua flags=allow-oom\nreturn redis.call('SETNX', unpack(ARGV))"
 
 
 def numbers_in(data: bytes) -> set[int]:
@@ -42,6 +43,7 @@ class Writer:
     Attributes:
         sent: the time of each write, by its number.
         confirmed: the numbers of the confirmed writes.
+        repeated: the numbers of the writes through the proxy that have run twice.
         has_filled: whether it has tried to fill the set.
     """
 
@@ -49,9 +51,17 @@ class Writer:
         self.nodes = nodes
         self.sent: dict[int, float] = {}
         self.confirmed: set[int] = set()
+        self.repeated: set[int] = set()
         self.has_filled = False
         self._numbers = count()
-        self.pause = Lock()
+        self._answered: dict[int, float] = {}
+        self._direct_turn, self._proxy_turn = Lock(), Lock()
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Hold the single writes of `running` back during the block."""
+        with self._direct_turn, self._proxy_turn:
+            yield
 
     def write(self, keys: int = 1000, timeout_s: float = RETURNS_S) -> bool:
         """Write to the master until it confirms; say whether it has in time."""
@@ -67,6 +77,17 @@ class Writer:
             with suppress(redis.RedisError, OSError), self._client(name) as client:
                 return self._send(client, keys)
         return False
+
+    def write_through_proxy(self, timeout_s: float = RETURNS_S) -> bool:
+        """Write one key through the proxy; say whether that has worked in time."""
+
+        def attempt() -> bool:
+            with suppress(redis.RedisError, OSError), self._client(PROXY_NODE) as client:
+                self._send_without_wait(client)
+                return True
+            return False
+
+        return poll(attempt, timeout_s=timeout_s, interval_s=RETRY_S)
 
     def pad(self) -> bool:
         """Write so much that a replica that hangs gets no later write; say whether that worked."""
@@ -93,17 +114,42 @@ class Writer:
     def sent_since(self, moment_s: float) -> set[int]:
         return {number for number, at_s in self.sent.copy().items() if at_s >= moment_s}
 
+    def run_since(self, moment_s: float) -> set[int]:
+        """Return the writes that may have run since then: a proxy can hold an earlier one."""
+        held = {number for number, at_s in self._answered.copy().items() if at_s >= moment_s}
+        return self.sent_since(moment_s) | held
+
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Write single keys during the block, except while `pause` is locked."""
+        """Write single keys during the block: to the master, and through the proxy if any."""
         ended = Event()
-        thread = Thread(target=self._write_until, args=(ended,))
-        thread.start()
+        loops = [self._write_until, *([self._use_proxy_until] if self.nodes.setup.proxy else [])]
+        threads = [Thread(target=loop, args=(ended,)) for loop in loops]
+        for thread in threads:
+            thread.start()
         try:
             yield
         finally:
             ended.set()
-            thread.join()
+            for thread in threads:
+                thread.join()
+
+    def _use_proxy_until(self, ended: Event) -> None:
+        """Keep each connection until it fails, so that the proxy has to move it."""
+        while not ended.wait(RETRY_S):
+            with suppress(redis.RedisError, OSError), self._client(PROXY_NODE) as client:
+                while not ended.wait(INTERVAL_S):
+                    with self._proxy_turn:
+                        self._send_without_wait(client)
+
+    def _send_without_wait(self, client: redis.Redis) -> None:
+        number = next(self._numbers)
+        self.sent[number] = now_s()
+        command = ("EVAL", SETNX_WHEN_FULL, "0") if self.has_filled else ("SETNX",)
+        if not send(client, *command, f"soak:{number}.", "x"):
+            self.repeated.add(number)
+        self._answered[number] = now_s()
+        self.confirmed.add(number)
 
     def _write_until(self, ended: Event) -> None:
         while not ended.wait(RETRY_S):
@@ -114,7 +160,7 @@ class Writer:
     def _write_some(self, master: str, ended: Event) -> None:
         with self._client(master) as client:
             for _ in range(WRITES_OF_A_CONNECTION):
-                with self.pause:
+                with self._direct_turn:
                     self._send(client, 1)
                 if ended.wait(INTERVAL_S):
                     return

@@ -46,7 +46,7 @@ class Case:
 
     def kill_everywhere(self, *roles: str) -> None:
         """Kill processes on all nodes, so that only the files have the confirmed writes."""
-        with self.writer.pause:
+        with self.writer.paused():
             self.wait_written()
             self.nodes.kill(self.nodes.names, *roles)
 
