@@ -115,8 +115,8 @@ final class Connection
     /**
      * Run commands, and wait until replicas have their changes.
      *
-     * WAIT covers only the changes of its own connection. It is repeated while that connection holds: the proxy closes
-     * it when the server is no longer the master.
+     * WAIT covers only the changes of its own connection. It is repeated while that connection holds: the proxy moves
+     * it only to a master that has these changes.
      *
      * @param list<list<int|string>> $commands
      * @param Closure(): bool $mayWait

@@ -21,6 +21,8 @@ CHANNEL = "__sentinel__:drain:"
 because its replicas repeat each message."""
 LISTENER = f"{NAME}-listener"
 """The name of a proxy's subscription. With this prefix, it does not count as an application."""
+FULL_PROXY = "redis-ha-full-proxy:"
+"""A proxy at its connection limit keeps a connection with this name, followed by its node."""
 HOLD, CLOSE, RESUME = "hold", "close", "resume"
 """The messages: send nothing more; writes are paused, and the connections will be closed; go on."""
 ANSWERS = {HOLD: (f"{CHANNEL}held",), CLOSE: (f"{CHANNEL}held", f"{CHANNEL}closed")}

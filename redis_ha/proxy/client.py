@@ -61,10 +61,6 @@ class Client:
         return not (conversation.pending or self._must_finish) or conversation.is_blocked
 
     @property
-    def has_requests(self) -> bool:
-        return bool(self._conversation.unsent)
-
-    @property
     def _must_finish(self) -> bool:
         """True in a transaction that is too large to move. It may go on until the master pauses."""
         transaction = self._conversation.session.transaction
@@ -269,8 +265,11 @@ class Client:
     def _lose_client(self, error: OSError | None) -> None:
         if isinstance(error, InternalError):
             self.close()
-        else:
-            self.stop()
+            return
+        unsent = self._conversation.unsent
+        if unsent and unsent[0].may_block:  # it would take a job that no worker gets
+            self._conversation.end()
+        self.stop()
 
     def _lose_server(self, error: OSError | None) -> None:
         master, upstream = self._master, self._upstream

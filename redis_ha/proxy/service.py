@@ -9,6 +9,8 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from select import EPOLLIN
 
+from redis_ha.guard.drain import FULL_PROXY
+
 from .barrier import OVERDUE_S
 from .config import Config
 from .link import Link
@@ -16,8 +18,6 @@ from .loop import Loop, ignore, set_options
 from .router import Router
 from .status import Document, StatusPage
 
-FULL_PROXY = "redis-ha-full-proxy:"
-"""A proxy at its connection limit keeps a connection with this name, followed by its node."""
 OWN_FILES = 200
 """Open files for the checks, the pool and the status page."""
 IP_FREEBIND = 15

@@ -18,6 +18,7 @@ from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import Diagnosis
 from redis_ha.guard import compare, mark, rules
 from redis_ha.guard.disk import ALARM
+from redis_ha.guard.drain import FULL_PROXY
 from redis_ha.guard.survey import REPORTS
 from redis_ha.guard.timing import recovery_s
 from redis_ha.guard.view import Report, Sentinel, ServerView, View
@@ -34,8 +35,6 @@ HANG_S = 5
 """A guard that is silent for this long is hung: it normally sends several commands a second."""
 CONNECTS_S, STARTS_S = 2.0, 15.0
 """The time that a guard needs to connect to its Redis: after a failover, and after its start."""
-FULL_PROXY = "redis-ha-full-proxy:"
-"""A proxy at its connection limit keeps a connection with this name, followed by its node."""
 
 
 @dataclass(frozen=True)

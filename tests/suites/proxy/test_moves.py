@@ -96,6 +96,21 @@ def test_a_blocked_worker_gets_its_job_from_the_new_master(bare: BareProxy) -> N
     assert is_closed(newest_only)
 
 
+def test_a_worker_that_dies_during_the_change_swallows_no_job(bare: BareProxy) -> None:
+    worker = bare.raw()
+    worker.send("BLPOP jobs 0")
+    bare.wait_for_blocked()
+    with bare.admin("redis1") as old, bare.admin("redis2") as new:
+        old.call("REPLICAOF", "127.0.0.1", 0)
+        bare.wait_for(lambda status: status.master is None)
+        worker.close()
+        new.batch(("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "min-replicas-to-write", 0))
+        new.call("RPUSH", "jobs", "job")
+    bare.fail_over("redis2", "redis3")
+    bare.wait_for(lambda status: status.master == "redis2" and not status.connections)
+    assert bare.raw().call("LLEN jobs") == b":1\r\n"
+
+
 def test_a_blocking_command_waits_only_for_the_rest_of_its_time(
     bare: BareProxy, time_limit
 ) -> None:

@@ -9,12 +9,12 @@ import pytest
 
 from redis_ha import recover
 from redis_ha.backup import rdb
-from redis_ha.cluster.judging.guards import FULL_PROXY
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.doctor import run as doctor
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.guard.disk import ALARM
+from redis_ha.guard.drain import FULL_PROXY
 from redis_ha.kinds import DIFFERENCES, Kind, Needs
 from redis_ha.operations import maintenance, rotation, status
 from redis_ha.provision import apply, plan
