@@ -27,6 +27,11 @@ check_files() {
 		die "the proxy's new files were not installed: ${output##*$'\n'}"
 }
 
+# compile_program - the proxy may not write beside its modules, and clients would wait while it compiles them at each start
+compile_program() {
+	[ -n "$CHECK" ] || [ -z "$(pending proxy)" ] || quietly "${PYTHON[@]}" -ES "$ROOT$PROGRAM" "$ROOT$CONFIG" check
+}
+
 # values KEY FILE - print the values of a key, separated by spaces
 values() { sed -n "s/^  \"$1\": //p" "$2" | tr -d '][",'; }
 
@@ -101,6 +106,7 @@ main() {
 	keep_former
 	trap restore_former EXIT
 	install_files
+	compile_program
 	reload_if_behind
 	run_processes
 	trap - EXIT

@@ -41,8 +41,11 @@ try_beside() {
 	within "$TRIAL_S" has_ended_or_master "$pid" "$config" && has_master "$config" || status=1
 	kill "$pid" 2>/dev/null || true
 	wait "$pid" || true
-	[ "$status" = 0 ] || die "HAProxy serves on, because the new proxy has found no master in a trial; its log ends with: $(tail -n 1 "$log")"
+	[ "$status" = 0 ] || die "HAProxy serves on, because the new proxy has found no master in a trial; its log says: $(reason_in "$log")"
 }
+
+# reason_in LOG - print the last error, or else the last result of a check
+reason_in() { { grep -v ' stopping$' "$1" && grep -E ' fails: |^cannot start' "$1"; } | tail -n 1; }
 
 has_ended_or_master() { ! kill -0 "$1" 2>/dev/null || has_master "$2"; }
 
@@ -69,6 +72,7 @@ replace_haproxy() {
 	try_beside
 	[ -n "$ROOT" ] || keep_files
 	install_files
+	compile_program
 	if [ -n "$ROOT" ]; then
 		clear_pending proxy
 		return

@@ -116,7 +116,7 @@ def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:
 
 
 def contradictions(topology: Any) -> Iterator[Contradiction]:
-    """Check that there are Sentinels, and that the port of the status page is free."""
+    """Check that there are Sentinels, and that the status port is free."""
     nodes = [node for node in topology.nodes if ROLE.is_on(node)]
     if nodes and not any(node.sentinels for node in topology.nodes):
         yield Contradiction("nodes", "the proxy needs Sentinels, and no node has one")

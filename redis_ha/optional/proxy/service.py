@@ -28,7 +28,7 @@ MAX_HOLD_S = 15.0
 """Visitors do not wait longer for a page, and held connections fill up the web server."""
 STEP_S = 0.25
 STATUS_TIMEOUT_S = 10
-"""The timeout for the status page on a busy machine."""
+"""The timeout for the status port on a busy machine."""
 SHORT_OUTAGE_S = 2
 """A proxy that reaches the master again within this time has no problem."""
 READY_S = 60

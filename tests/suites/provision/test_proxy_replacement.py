@@ -1,5 +1,6 @@
 """`up` replaces the HAProxy of 0.11.0, with TLS and users. The tests build on each other."""
 
+import re
 import shutil
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ from redis_ha.roles import PROXY
 from redis_ha.roles.layout import DEFAULT_LAYOUT, HAPROXY_CONFIG
 from tests.contract import places
 from tests.earlier_releases import check_out
+from tests.servers import SERVERS
 from tests.suites.support.proxy_writers import KEPT, KEY, Connection, forwarded, writing
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
@@ -113,7 +115,10 @@ def installed(request, tmp_path_factory):
     inventory = root / "inventories/haproxy.toml"
     inventory.write_text(INVENTORY)
     places.make_venv(root)
-    checkout = places.Checkout(root, timeout_s=1200)
+    server = SERVERS[0]  # the bundled one has no TLS
+    server.provide()
+    variables = (f"{name}={value}" for name, value in server.variables.items())
+    checkout = places.Checkout(root, ("env", *variables), timeout_s=1200)
     try:
         result = checkout("up", *options)
         assert result.status == 0, result.out + result.err
@@ -130,19 +135,19 @@ def installed(request, tmp_path_factory):
 
 
 def test_status_says_that_haproxy_does_not_confirm(installed):
-    assert "to redis1, does not confirm writes" in installed.proxy_state()
+    assert "does not confirm writes until" in installed.proxy_state()
 
 
 def test_proxy_is_not_replaced_before_its_user_exists(installed):
     with installed.undisturbed():
-        assert "up` creates the user" in installed.text_of("provision.proxy")
+        assert "creates the user" in installed.text_of("provision.proxy")
 
 
 def test_haproxy_serves_on_if_the_new_proxy_cannot_log_in(installed):
     template = "files/proxy/proxy.json.j2"
     with installed.undisturbed(), installed.edited(template, "login.password", '"wrong"'):
-        assert "HAProxy serves on" in installed.text_of("up")
-    assert "to redis1, does not confirm writes" in installed.proxy_state()
+        assert re.search("HAProxy serves on.* fails: WRONGPASS", installed.text_of("up"))
+    assert "does not confirm writes until" in installed.proxy_state()
 
 
 @pytest.mark.only_on("docker", reason="it needs systemd")
@@ -155,7 +160,7 @@ def test_haproxy_returns_if_the_new_unit_does_not_start(installed):
         node.run("rm", DROP_IN, sudo=True)
     assert installed.program == "haproxy"
     with installed.undisturbed():
-        assert "to redis1, does not confirm writes" in installed.proxy_state()
+        assert "does not confirm writes until" in installed.proxy_state()
 
 
 def test_up_closes_the_connections_once(installed):
