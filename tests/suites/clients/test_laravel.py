@@ -12,7 +12,6 @@ from redis_ha.monitor.trends import Trends
 from redis_ha.wait import wait_until
 from tests.suites.conftest import SUMMARY
 from tests.suites.support import recipes
-from tests.suites.support.applications import restarted
 from tests.suites.support.typo3_user import Typo3User as Visitor
 
 pytestmark = [pytest.mark.week, pytest.mark.timeout(1200)]
@@ -72,12 +71,13 @@ def test_queue_runs_each_job_once_in_switchovers(site, nodes, url, request):
     def dispatch():
         jobs.append(Visitor(url).load(f"dispatch/{len(jobs)}"))
 
-    with recipes.running(site, restarted(RECIPE["sh"].strip())):
+    with recipes.running(site, RECIPE["sh"].strip()) as worker:
         with recipes.repeating(dispatch):
             recipes.switch_over_repeatedly(nodes)
         master = environment.node(wait.wait_healthy(environment).master)
         with redis_client(environment, master) as client:
             wait_until(lambda: not client.keys("*queues:*"), what="no job is left", timeout_s=120)
+        assert worker.processes[0].poll() is None, worker.last_lines()
     assert len(jobs) > recipes.SWITCHOVERS
     assert sorted(map(int, (site / "jobs.log").read_text().split())) == [*range(len(jobs))]
     summary = f"Laravel: {len(jobs)} jobs during the switchovers"

@@ -11,6 +11,7 @@ from pathlib import Path
 from threading import Event
 
 from redis_ha import proc
+from redis_ha.cluster.changing import switchover
 from redis_ha.errors import RedisHaError
 from redis_ha.optional.proxy.role import HANDLER
 from redis_ha.optional.typo3 import provision as typo3_provision
@@ -25,7 +26,7 @@ from tests.suites.support.local_set import LocalSet, started
 
 NETWORK = 133
 MAXMEMORY_MB = 16
-SWITCHOVERS = 10
+SWITCHOVERS = 20
 PLUGIN = "rhubarbgroup/redis-cache"
 
 
@@ -73,7 +74,7 @@ def plugin_obstacle() -> str | None:
 
 def new_set(site: Path, tables: str) -> AbstractContextManager[LocalSet]:
     """Start a small set with the tables of a recipe, a proxy and the session handler."""
-    tables = tables.replace("[proxy]\n", "[proxy]\nphp_sessions = true\n")
+    tables += "[proxy]\nphp_sessions = true\n"
     tables += f'[redis]\nmaxmemory = "{MAXMEMORY_MB}mb"\n{PROXY_NODE}'
     return started(site.with_suffix(".toml"), NETWORK, tables)
 
@@ -131,5 +132,4 @@ def repeating(*actions: Callable[[], object]) -> Iterator[None]:
 
 def switch_over_repeatedly(nodes: LocalSet) -> None:
     for _ in range(SWITCHOVERS):
-        nodes.status()
-        nodes.run("switchover")
+        assert switchover.switch_over(nodes.environment).timing.by_handover

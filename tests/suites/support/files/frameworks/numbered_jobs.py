@@ -7,14 +7,11 @@ each time it runs. The file `stop` ends the program.
 import itertools
 import sys
 import time
-from contextlib import suppress
 from os import environ
 from pathlib import Path
 
-import redis
 import rq
 from celery_tasks import app
-from kombu.exceptions import OperationalError
 from rq_settings import connection
 
 RECORDS = Path(environ["RECORDS"])
@@ -34,15 +31,17 @@ task = app.task(name="run")(run)
 queue = rq.Queue(environ["QUEUE"], connection=connection)
 ENQUEUE = {
     "Celery": task.delay,
-    "RQ": lambda number: queue.enqueue("numbered_jobs.run", number),
+    # RQ's worker would import this program again for each job.
+    "RQ": lambda number: queue.enqueue("os.system", f"sleep 0.05; echo {number} >> $RECORDS/runs"),
 }
 
 if __name__ == "__main__":
     for number in itertools.count():
         if (RECORDS / "stop").exists():
             break
-        with suppress(redis.ConnectionError, OperationalError):
-            ENQUEUE[sys.argv[1]](number)
-            record("queued", number)
+        ENQUEUE[sys.argv[1]](number)
+        record("queued", number)
         if number % 5 == 0:  # in batches, so that a worker prefetches some
             time.sleep(0.5)
+        while len(queue) > 10:  # RQ's worker forks for each job, and would fall behind
+            time.sleep(0.1)
