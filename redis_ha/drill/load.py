@@ -331,7 +331,8 @@ class Workload:
 
 def last_failure(history: History, since_s: float) -> str:
     """Describe the last failed write after `since_s`; empty without one."""
-    last = history.last_failure(since_s)
+    direct = History(op for op in history if op.kind != PROXIED)  # these name their node
+    last = direct.last_failure(since_s) or history.last_failure(since_s)
     if last is None:
         return ""
     if last.kind in ALL_KINDS:

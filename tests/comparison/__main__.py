@@ -1,4 +1,4 @@
-"""Run each fault on a set with guards and on one with Sentinel alone, and compare the results."""
+"""Run each fault on a set with guards and a proxy, and on one with Sentinel alone."""
 
 import argparse
 import signal
@@ -7,19 +7,22 @@ from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import suppress
+from dataclasses import replace
 from itertools import product
 
 from redis_ha.cli.output import say
 from redis_ha.report import REPORTS
 from tests.comparison import verdict
-from tests.comparison.rounds import Row, measure
+from tests.comparison.rounds import Row, measure_with_ordinary
 from tests.comparison.rows import BY_DAY, ROWS
 from tests.comparison.sets import running
 from tests.comparison.verdict import NEVER, Comparison, Result
 from tests.runner.workflows import slack
 from tests.soak.nodes import Setup
+from tests.soak.sequence import SERVERS_BY_NAME
 
 TABLE = REPORTS / "comparison.md"
+ORDINARY_TABLE = REPORTS / "ordinary.md"
 SETS = {"local": 3, "docker": 1}
 """How many sets of each kind run side by side. They wait most of the time."""
 SLOW_FACTOR = 3
@@ -35,9 +38,12 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser("nox -s comparison --", description=__doc__)
     add = parser.add_argument
     add("--night", action="store_true", help="all rows, three rounds, and the limits on pauses")
+    add("--all", action="store_true", help="all rows, without the limits on pauses")
     add("--rounds", type=int, help="the number of rounds of each row")
     add("--row", action="append", choices=[row.name for row in ROWS], help="run only these")
     add("--provider", choices=SETS, help="run only the rows of this provider")
+    add("--server", choices=SERVERS_BY_NAME, help="on Docker, Debian's package of that series")
+    add("--tls", action="store_true", help="turn `access.tls` on")
     return parser.parse_args()
 
 
@@ -61,6 +67,7 @@ def compare(rows: Sequence[Row], rounds: int) -> list[Comparison]:
             row.terms,
             guarded=verdict.combined(results[row.name, False]),
             plain=verdict.combined(results[row.name, True]),
+            rounds=len(results[row.name, False]),
         )
         for row in rows
     ]
@@ -109,10 +116,12 @@ def run_on_new_set(
 ) -> Iterator[tuple[str, Result]]:
     """Yield the results of rounds until none is left, or the set does not recover."""
     kind = "plain" if is_plain else "guards"
-    with running(provider, setup, is_plain=is_plain) as one:
+    variables = SERVERS_BY_NAME[setup.package].variables if setup.package else {}
+    with running(provider, setup, is_plain=is_plain, variables=variables) as one:
         for row, number in taken_from(jobs):
-            result = measure(one, row, number)
+            result = replace(measure_with_ordinary(one, row, number), server=one.server)
             say(f"{row.name}, {kind}, round {number + 1}: {verdict.cells(result)}")
+            say(f"  ordinary clients: {verdict.ordinary_cells(result.ordinary)}")
             one.nodes.log(f"{row.name}: {result}")
             yield row.name, result
             if result.pause_s == NEVER:
@@ -121,13 +130,18 @@ def run_on_new_set(
 
 def main() -> int:
     options = parse_options()
-    names = options.row or ([row.name for row in ROWS] if options.night else BY_DAY)
+    names = options.row or ([row.name for row in ROWS] if options.night or options.all else BY_DAY)
     rows = [row for row in ROWS if row.name in names and options.provider in (None, row.provider)]
     if not rows:
         sys.exit("the options leave no row")
+    if options.server:
+        SERVERS_BY_NAME[options.server].provide()
+    changes = {"proxy": True, "tls": options.tls, "package": options.server or ""}
+    rows = [replace(row, setup=replace(row.setup, **changes)) for row in rows]
     comparisons = compare(rows, options.rounds or (3 if options.night else 1))
-    TABLE.write_text(verdict.table(comparisons))
-    say(f"{TABLE.read_text()}\ntable: {TABLE}")
+    for path, table in ((TABLE, verdict.table), (ORDINARY_TABLE, verdict.ordinary_table)):
+        path.write_text(table(comparisons))
+        say(f"{table(comparisons)}\ntable: {path}")
     problems = [f"{row.name}: {one}" for row in comparisons for one in verdict.harms(row)]
     for row in comparisons:
         for delay in verdict.delays(row):

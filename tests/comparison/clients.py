@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from secrets import token_hex
 from threading import Event, Thread
+from typing import Protocol
 
 import redis
 
@@ -23,7 +24,9 @@ from redis_ha.wait import now_s, ticks
 
 FOLLOWER, KEEPER = "follower", "keeper"
 """The kinds of clients: one asks the Sentinels after every error, one keeps its connection."""
-INTERVAL_S = {FOLLOWER: 0.025, KEEPER: 0.1}
+ORDINARY = "ordinary"
+"""The kind that `ordinary.py` adds."""
+INTERVAL_S = {FOLLOWER: 0.025, ORDINARY: 0.025, KEEPER: 0.1}
 PATIENCE_S = 5
 PATIENT_CONFIRM_MS = 3000
 """On a slow master, a `WAIT` with the usual timeout succeeds only by luck."""
@@ -31,6 +34,15 @@ WITHOUT_REPLICAS = ("NOREPLICAS", "confirmed by")
 """How the errors of a master begin that lacks its replicas."""
 ERROR_KINDS = {"ConnectionError": "closed", "TimeoutError": "timeout", NO_MASTER: NO_MASTER}
 Attempt = tuple[Outcome, str | None]
+
+
+class Client(Protocol):
+    @property
+    def node(self) -> str | None: ...
+
+    def write(self, key: str) -> Attempt: ...
+
+    def failed(self) -> None: ...
 
 
 @dataclass(frozen=True)
@@ -116,9 +128,12 @@ class Clients:
         try:
             yield
         finally:
-            self._ended.set()
-            for thread in self._threads:
-                thread.join()
+            self.stop()
+
+    def stop(self) -> None:
+        self._ended.set()
+        for thread in self._threads:
+            thread.join()
 
     def add_follower(self, only: Sequence[str] = ()) -> None:
         """Start a follower that reaches only these nodes, or all."""
@@ -131,11 +146,11 @@ class Clients:
     def _settings(self, only: Sequence[str] = ()) -> ClientSettings:
         return self._settings_class(**vars(client_settings(self._environment, only)))
 
-    def _start(self, kind: str, client: Follower | Keeper) -> None:
+    def _start(self, kind: str, client: Client) -> None:
         self._threads.append(Thread(target=self._write, args=(kind, client)))
         self._threads[-1].start()
 
-    def _write(self, kind: str, client: Follower | Keeper) -> None:
+    def _write(self, kind: str, client: Client) -> None:
         name = f"{kind}-{token_hex(4)}"
         for number, start_s in enumerate(ticks(INTERVAL_S[kind])):
             if self._ended.is_set():

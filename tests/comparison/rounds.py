@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 
 from redis_ha.cluster.judging import health
@@ -14,7 +14,8 @@ from redis_ha.drill.history import Operation
 from redis_ha.drill.run import AFTERMATH_S, RANDOM, RECONNECT_S
 from redis_ha.drill.timeline import Timeline
 from redis_ha.wait import now_s, pause_until, poll
-from tests.comparison.clients import FOLLOWER, INTERVAL_S, KEEPER, Clients
+from tests.comparison.clients import FOLLOWER, INTERVAL_S, KEEPER, ORDINARY, Clients
+from tests.comparison.ordinary import OrdinaryClients
 from tests.comparison.sets import SHIPPED, RunningSet
 from tests.comparison.verdict import NEVER, Result, Terms
 from tests.soak.nodes import Setup
@@ -94,6 +95,21 @@ class Row:
     runs_alone: bool = False
 
 
+def measure_with_ordinary(running: RunningSet, row: Row, number: int) -> Result:
+    """Run one round of a fault, in which ordinary clients write too."""
+    clients = OrdinaryClients(running.environment, is_patient=row.is_slow)
+    running.settle()
+    with clients.running():
+        start_s = now_s()
+        result = measure(running, row, number)
+        if result.pause_s == NEVER:
+            return result
+        is_stranded = not clients.writes_again()
+        clients.stop()
+        keys = _keys_on_master(running, ORDINARY)
+        return replace(result, ordinary=clients.result(start_s, keys, is_stranded=is_stranded))
+
+
 def measure(running: RunningSet, row: Row, number: int) -> Result:
     """Run one round of a fault."""
     clients = Clients(running.environment, is_patient=row.is_slow)
@@ -109,7 +125,7 @@ def measure(running: RunningSet, row: Row, number: int) -> Result:
             is_stranded = not _recover(round_)
     except NoRecovery:
         return Result(NEVER, errors=clients.error_kinds(), is_stranded=True)
-    writes, keys = clients.history.writes(FOLLOWER), _keys_on_master(running)
+    writes, keys = clients.history.writes(FOLLOWER), _keys_on_master(running, FOLLOWER, KEEPER)
     changes = _changes_of_master(writes)
     unconfirmed_s = account_for(clients.history.writes(KEEPER), keys).lost * INTERVAL_S[KEEPER]
     return Result(
@@ -146,10 +162,10 @@ def _recover(round_: Round) -> bool:
     )
 
 
-def _keys_on_master(running: RunningSet) -> list[str]:
+def _keys_on_master(running: RunningSet, *kinds: str) -> list[str]:
     environment = running.environment
     with redis_client(environment, environment.node(running.settle())) as client:
-        return [key for kind in (FOLLOWER, KEEPER) for key in client.keys(f"{kind}-*")]
+        return [key for kind in kinds for key in client.keys(f"{kind}-*")]
 
 
 def _require(probe: Callable[[], object], interval_s: float = 0.1) -> None:

@@ -17,7 +17,8 @@ from redis_ha.drill.plan import DrillPlan
 from redis_ha.drill.run import OBSERVATION_S
 from redis_ha.faults import network
 from redis_ha.faults.processes import order_of_return
-from redis_ha.faults.target import make_target
+from redis_ha.faults.target import Target, TargetNode, make_target
+from redis_ha.roles import PROXY
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.comparison import links
 from tests.comparison.clients import PATIENCE_S
@@ -25,8 +26,8 @@ from tests.comparison.delay import slow_network
 from tests.comparison.rounds import LIMIT_S, Round, Row
 from tests.comparison.sets import SHIPPED, RunningSet
 from tests.comparison.verdict import Terms
-from tests.soak.nodes import MACHINE, REDIS, SENTINEL, Setup
-from tests.soak.writer import Writer
+from tests.soak.nodes import MACHINE, MIB, REDIS, SENTINEL, Setup
+from tests.soak.writer import PADDING_MB, Writer
 from tests.suites.support.local_set import succeeded
 
 ON_LOCAL_NODES = (
@@ -38,7 +39,7 @@ ON_MACHINES = (
     *("partition-sentinel", "loss", "disk-full"),
 )
 NOT_COMPARED = ("setting", "setting-restart", "upgrade", "restore", "partition-web")
-"""The first four would install the guards again. The last one is `partition` for these clients."""
+"""The first four would install the guards again. The row `partition-proxy` replaces the last."""
 SILENT_MASTER = Terms(limit_s=SHIPPED.down_after_s + 1.3, gain_s=0.5)
 CUT_OFF = Terms(cuts_off=True)
 DRILL_TERMS = {
@@ -48,7 +49,7 @@ DRILL_TERMS = {
     "partition": replace(SILENT_MASTER, cuts_off=True),
     **dict.fromkeys(("partition-groups", "partition-in", "partition-out"), CUT_OFF),
 }
-SCRIPT_S, BOOT_S = 0.5, 3
+SCRIPT_S, BOOT_S, STALL_S = 0.5, 3, 1
 RUNS_S, STANDS_S = 0.02, 0.48
 
 
@@ -90,6 +91,15 @@ def short_partition(round_: Round) -> None:
         pause_until(fault_s + SHIPPED.down_after_s + 0.5)
         master = round_.set.environment.node(round_.master)
         master.run("nft", "delete", "table", *network.TABLE, sudo=True)
+
+
+def partition_with_proxy(round_: Round) -> None:
+    """The proxy still reaches the old master, and no other node."""
+    environment = round_.set.environment
+    near = [environment.node(round_.master), *environment.nodes_with(PROXY)]
+    target = Target(environment, tuple(TargetNode(node, ()) for node in near), round_.master)
+    with network.cut(target):
+        round_.wait_for_failover()
 
 
 def links_row(name: str, title: str, fault: links.Fault, setup: Setup) -> Row:
@@ -215,6 +225,19 @@ def master_stops_while_first_replica_lags(round_: Round) -> None:
     nodes.start([round_.master], REDIS)
 
 
+def master_is_lost_while_replication_stalls(round_: Round) -> None:
+    """For a moment, the master takes writes that reach no replica."""
+    nodes = round_.set.nodes
+    with nodes.client(round_.master, timeout_s=PATIENCE_S) as client:
+        nodes.signal(SIGSTOP, round_.replicas, REDIS)
+        client.set("padding", bytes(PADDING_MB * MIB))  # it fills the buffers in between
+    pause_until(now_s() + STALL_S)
+    nodes.kill([round_.master], *MACHINE)
+    nodes.signal(SIGCONT, round_.replicas, REDIS)
+    round_.wait_for_failover()
+    nodes.start([round_.master], *((REDIS, SENTINEL) if round_.set.is_plain else MACHINE))
+
+
 ROWS = (
     *(drill_row(name, "local") for name in ON_LOCAL_NODES),
     *(drill_row(name, "docker") for name in ON_MACHINES),
@@ -263,6 +286,19 @@ ROWS = (
         master_stops_while_first_replica_lags,
         prepare=last_replica_in_maintenance,
     ),
+    Row(
+        "stalled-replication",
+        "replication stalls for 1 s, then the master's machine is lost",
+        master_is_lost_while_replication_stalls,
+        CUT_OFF,
+    ),
+    Row(
+        "partition-proxy",
+        "`partition` with the proxy on the master's side",
+        partition_with_proxy,
+        CUT_OFF,
+        provider="docker",
+    ),
     Row("short-partition", "`partition` for 2.5 s", short_partition, CUT_OFF, provider="docker"),
     Row(
         "slow-network",
@@ -291,5 +327,5 @@ ROWS = (
         links.FIVE_NODES,
     ),
 )
-BY_DAY = ("hang", "maintenance")
-"""The rows of a pull request: one can strand a client, and one can lose writes."""
+BY_DAY = ("hang", "maintenance", "stalled-replication")
+"""The rows of a pull request. They can strand a client, lose confirmed writes, and lose others."""

@@ -4,10 +4,12 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any
 
 from redis_ha.cluster.changing import periods as own_periods
 from redis_ha.cluster.changing import restart, wait
+from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.concurrency import for_each
 from redis_ha.nodes import Node, unit_files
@@ -27,6 +29,13 @@ class RunningSet:
     environment: Environment
     is_plain: bool
 
+    @cached_property
+    def server(self) -> str:
+        """Return the product and its series, and whether the set has TLS."""
+        version, *_ = query.read_snapshot(self.environment).versions.values()
+        series = ".".join(version.number.split(".")[:2])
+        return f"{version.product} {series}{', TLS' if self.nodes.setup.tls else ''}"
+
     def settle(self) -> str:
         """Wait until the Sentinels know all servers and are out of TILT; return the master."""
         environment = self.environment
@@ -43,7 +52,7 @@ def running(
     provider: str, setup: Setup = SHIPPED, *, is_plain: bool, **options: Any
 ) -> Iterator[RunningSet]:
     """Start a set, and remove it after the block. Its logs stay. Options: see `Nodes`."""
-    setup = replace(setup, handover=not is_plain)
+    setup = replace(setup, handover=not is_plain, proxy=setup.proxy and not is_plain)
     with (
         started(setup, provider=provider, **options) as nodes,
         opened(str(nodes.inventory), provider) as environment,

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass, field
 from statistics import median
 
 MARGIN_S = 1.5
@@ -13,6 +13,28 @@ CUT_OFF_S = 2.5
 """Guarantees lets a master that is cut off acknowledge unconfirmed writes for this long."""
 NEVER = math.inf
 """The pause of a set that does not recover by itself."""
+
+
+@dataclass(frozen=True)
+class Ordinary:
+    """What the clients without `WAIT` have seen: through the proxy, or direct on a plain set.
+
+    Args:
+        pause_s: the longest time without an acknowledged write.
+        lost: the acknowledged writes that the master lacks at the end.
+        shared_locks: the locks that a second client gets, although the first still holds them.
+        repeated: the writes that ran twice.
+        denied: the writes that ran, although their reply was a refusal.
+        unanswered: the writes that ran without a reply, or with a refusal.
+    """
+
+    pause_s: float = 0
+    acknowledged: int = 0
+    lost: int = 0
+    shared_locks: int = 0
+    repeated: int = 0
+    denied: int = 0
+    unanswered: int = 0
 
 
 @dataclass(frozen=True)
@@ -29,6 +51,7 @@ class Result:
             lost.
         given_up: the number of failovers that a Sentinel has given up for lack of a good replica.
         unanswered: the writes without `WAIT` that ran without a reply. A retry would repeat them.
+        server: the product and its version, and whether the set has TLS.
     """
 
     pause_s: float
@@ -39,6 +62,8 @@ class Result:
     unconfirmed_s: tuple[float, ...] = ()
     given_up: int = 0
     unanswered: int = 0
+    ordinary: Ordinary = field(default_factory=Ordinary)
+    server: str = ""
 
 
 @dataclass(frozen=True)
@@ -72,13 +97,14 @@ class Comparison:
     terms: Terms
     guarded: Result
     plain: Result
+    rounds: int = 1
 
 
 def combined(rounds: Sequence[Result]) -> Result:
     """Return the median pause of several rounds, and all harm that any of them has done."""
-    pauses_s = [result.pause_s for result in rounds]
+    pauses_s, *counts = zip(*(astuple(result.ordinary) for result in rounds), strict=True)
     return Result(
-        pause_s=NEVER if NEVER in pauses_s else median(pauses_s),
+        pause_s=_typical_s([result.pause_s for result in rounds]),
         lost=sum(result.lost for result in rounds),
         errors=frozenset().union(*(result.errors for result in rounds)),
         is_stranded=any(result.is_stranded for result in rounds),
@@ -86,7 +112,13 @@ def combined(rounds: Sequence[Result]) -> Result:
         unconfirmed_s=tuple(lost_s for result in rounds for lost_s in result.unconfirmed_s),
         given_up=sum(result.given_up for result in rounds),
         unanswered=sum(result.unanswered for result in rounds),
+        ordinary=Ordinary(_typical_s(pauses_s), *map(sum, counts)),
+        server=rounds[0].server,
     )
+
+
+def _typical_s(pauses_s: Sequence[float]) -> float:
+    return NEVER if NEVER in pauses_s else median(pauses_s)
 
 
 def harms(row: Comparison) -> Iterator[str]:
@@ -101,6 +133,21 @@ def harms(row: Comparison) -> Iterator[str]:
         yield "a client that keeps its connection never writes again"
     if row.guarded.given_up and row.terms.gain_s:
         yield f"{row.guarded.given_up} failovers are given up for lack of a good replica"
+    yield from proxy_harms(row.guarded.ordinary, row.terms)
+
+
+def proxy_harms(result: Ordinary, terms: Terms) -> Iterator[str]:
+    """Yield what must not happen to the clients of the proxy."""
+    counts = {
+        "acknowledged writes are lost": 0 if terms.may_lose else result.lost,
+        "locks have two owners": 0 if terms.may_lose else result.shared_locks,
+        "writes ran twice": result.repeated,
+        "writes were refused, but have run": result.denied,
+        "writes ran without a reply": result.unanswered if terms.is_planned else 0,
+    }
+    yield from (f"through the proxy, {count} {harm}" for harm, count in counts.items() if count)
+    if result.pause_s == NEVER:
+        yield "the clients of the proxy never write again"
 
 
 def delays(row: Comparison, slack: float = 1) -> Iterator[str]:
@@ -141,8 +188,31 @@ def table(rows: Sequence[Comparison]) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
+def ordinary_table(rows: Sequence[Comparison]) -> str:
+    """Return the same kind of table for the ordinary clients."""
+    lines = [
+        "| fault | server | rounds | set | pause | acknowledged | lost | shared locks | twice "
+        "| unanswered |",
+        "|---|---|---:|---|---:|---:|---:|---:|---:|---:|",
+    ]
+    for row in rows:
+        title = f"{row.name} | {row.guarded.server} | {row.rounds}"
+        lines.append(f"| {title} | proxy | {ordinary_cells(row.guarded.ordinary)} |")
+        lines.append(f"| | | | plain | {ordinary_cells(row.plain.ordinary)} |")
+    return "".join(f"{line}\n" for line in lines)
+
+
+def ordinary_cells(one: Ordinary) -> str:
+    counts = (one.acknowledged, one.lost, one.shared_locks, one.repeated, one.unanswered)
+    return " | ".join((_pause(one.pause_s), *map(str, counts)))
+
+
+def _pause(pause_s: float) -> str:
+    return "no end" if pause_s == NEVER else f"{pause_s:.1f}"
+
+
 def cells(result: Result) -> str:
-    pause = "no end" if result.pause_s == NEVER else f"{result.pause_s:.1f}"
+    pause = _pause(result.pause_s)
     errors = ", ".join(f"`{kind}`" if kind.isupper() else kind for kind in sorted(result.errors))
     unconfirmed = f"{median(result.unconfirmed_s or [0]):.1f}"
     figures = (pause, str(result.lost), unconfirmed, str(result.unanswered), str(result.changes))

@@ -7,12 +7,16 @@ from redis_ha.faults import FAULTS
 from tests.comparison import verdict
 from tests.comparison.rounds import count_unanswered
 from tests.comparison.rows import NOT_COMPARED, ROWS
-from tests.comparison.verdict import NEVER, Comparison, Result, Terms
+from tests.comparison.verdict import NEVER, Comparison, Ordinary, Result, Terms
 from tests.unit.docs.pages import page
 
 
 def losing(*unconfirmed_s: float) -> Result:
     return Result(3, changes=len(unconfirmed_s), unconfirmed_s=unconfirmed_s)
+
+
+def proxied(**figures: float) -> Result:
+    return Result(3, ordinary=Ordinary(**figures))
 
 
 STRANDED = Result(3, is_stranded=True)
@@ -43,6 +47,20 @@ CASES = {
     ),
     "a stranded client": (Terms(), STRANDED, Result(3), "never writes again"),
     "a client that Sentinel strands too": (Terms(), STRANDED, STRANDED, None),
+    "a loss through the proxy": (Terms(), proxied(lost=2), proxied(lost=9), "proxy, 2 ackn"),
+    "a loss without the proxy": (Terms(), Result(3), proxied(lost=9, shared_locks=9), None),
+    "a lock with two owners": (Terms(), proxied(shared_locks=1), Result(3), "two owners"),
+    "both by force": (Terms(may_lose=True), proxied(lost=2, shared_locks=2), Result(3), None),
+    "a write runs twice": (Terms(may_lose=True), proxied(repeated=1), Result(3), "ran twice"),
+    "a false refusal": (Terms(), proxied(denied=1), Result(3), "refused, but have run"),
+    "the proxy closes in a failure": (Terms(), proxied(unanswered=1), Result(3), None),
+    "the proxy closes in a planned change": (
+        Terms(is_planned=True),
+        proxied(unanswered=1),
+        Result(3),
+        "proxy, 1 writes ran without a reply",
+    ),
+    "the proxy does not return": (Terms(), proxied(pause_s=NEVER), Result(3), "proxy never write"),
 }
 
 
@@ -72,6 +90,8 @@ def test_shared_runner_fails_at_a_multiple_of_the_limits() -> None:
 def test_median_hides_no_harm() -> None:
     rounds = [Result(1), Result(9, 2, frozenset({"closed"}), is_stranded=True), Result(2, 1)]
     assert verdict.combined(rounds) == Result(2, 3, frozenset({"closed"}), is_stranded=True)
+    rounds = [proxied(pause_s=1, lost=2), proxied(pause_s=9, lost=1), proxied(pause_s=2)]
+    assert verdict.combined(rounds) == proxied(pause_s=2, lost=3)
     assert verdict.combined([losing(1), Result(3), losing(2)]) == losing(1, 2)
     assert verdict.combined([Result(1), Result(NEVER), Result(2)]).pause_s == NEVER
 

@@ -203,6 +203,11 @@ def assert_lost_only_unsynced_writes(drill: Drill) -> None:
     assert drill.verdict == "invalid"
 
 
+def losing_nodes(round_: Round) -> set[str | None]:
+    """Return the nodes that acknowledged lost writes. The clients of a proxy do not know them."""
+    return {loss.node for loss in round_.losses if loss.client != "proxy"}
+
+
 TWO_MASTERS_S = 1.0
 """In this time one master acknowledges about 300 writes that the other one does not get."""
 
@@ -238,7 +243,7 @@ def test_a_drill_without_min_replicas_reports_the_lost_writes(
     assert round_.writes.lost == sum(
         loss.count for loss in round_.losses if loss.client == "sentinel"
     )
-    assert {loss.node for loss in round_.losses} == {round_.old_master}
+    assert losing_nodes(round_) == {round_.old_master}
     assert round_.writes.lost > 100
 
 
@@ -287,11 +292,12 @@ def test_a_script_that_a_sentinel_ends_may_lose_only_later_writes_to_the_old_mas
     (round_,) = drill.rounds
     assert round_.new_master is not None
     assert round_.new_master != round_.old_master or not round_.losses
-    assert {loss.node for loss in round_.losses} <= {round_.old_master}
+    assert losing_nodes(round_) <= {round_.old_master}
     assert all(loss.from_s > 0 for loss in round_.losses)
     confirmed = sum(loss.count for loss in round_.losses if loss.client == "sentinel")
     assert round_.writes.lost == confirmed
-    assert (drill.verdict == "invalid") is bool(round_.writes.lost or round_.problems)
+    lost = confirmed + round_.lost_through_proxy
+    assert (drill.verdict == "invalid") is bool(lost or round_.problems)
 
 
 # --- drills that end with two masters

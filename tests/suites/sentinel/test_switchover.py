@@ -38,10 +38,11 @@ def test_no_client_loses_an_acknowledged_write(
     stalls = [round_.rto_s for round_ in drill.rounds]
     save_record("failover", drill.as_json(), f"{fault}: writers stalled {stalls} s")
     assert drill.verdict == "valid"
+    kinds = ["sentinel", "unconfirmed", "naive", "role"]
+    kinds += ["proxy"] if environment.nodes_with("proxy") else []
     for round_ in drill.rounds:
-        assert {kind: figures.lost for kind, figures in round_.clients.items()} == dict.fromkeys(
-            ("sentinel", "unconfirmed", "naive", "role"), 0
-        )
+        lost = {kind: figures.lost for kind, figures in round_.clients.items()}
+        assert lost == dict.fromkeys(kinds, 0)
         assert round_.new_master != round_.old_master
         (switchover_,) = round_.switchovers
         assert (switchover_.old_master, switchover_.new_master) == (

@@ -1,9 +1,10 @@
 """What the pages show of the comparison with Sentinel alone: one row for each fault.
 
-`comparison.md` beside this file is the table that `nox -s comparison` has written to `reports/`.
-Run this module to copy the rows of a new run into it.
+`comparison.md` and `ordinary.md` beside this file are the tables that `nox -s comparison` has
+written to `reports/`. Run this module to copy the rows of a new run into them.
 """
 
+from collections import defaultdict
 from pathlib import Path
 
 from redis_ha.report import REPORTS
@@ -11,8 +12,11 @@ from tests.unit.docs.pages import CELLS
 from tests.unit.docs.reference_run import table
 
 MEASURED = Path(__file__).with_suffix(".md")
+ORDINARY = MEASURED.with_name("ordinary.md")
+Row = dict[str, str]
 FIGURES = ("pause", "lost", "unconfirmed")
 KEPT = "a kept connection writes again"
+ORDINARY_TITLE = "The ordinary clients lost this many of their acknowledged writes:"
 HEADLINE = {
     "`kill`": "the master crashes",
     "`switchover`": "a planned change of master",
@@ -25,20 +29,14 @@ HEADLINE = {
 """The faults in the README, and their names there."""
 
 
-def headline(measured: str) -> str:
-    """Return the README's table."""
-    figures = {
-        guards["fault"]: (
-            f"{guards['pause']} s",
-            f"{plain['pause']} s",
-            guards["lost"],
-            plain["lost"],
-        )
-        for guards, plain in _faults(measured)
-    }
+def headline(measured: str, ordinary: str) -> str:
+    """Return the README's table: the pauses of confirmed writes, and losses of ordinary clients."""
+    pauses = {sets[0]["fault"]: [f"{one['pause']} s" for one in sets] for sets in _faults(measured)}
+    runs = _runs_by_fault(ordinary)
+    rows = [(name, *pauses[fault], *map(_loss, runs[fault])) for fault, name in HEADLINE.items()]
     sets = ("redis-ha", "Sentinel alone")
     head = ("fault", *(f"{figure} with {name}" for figure in ("pause", "lost") for name in sets))
-    return table(head, "lrrrr", [(name, *figures[fault]) for fault, name in HEADLINE.items()])
+    return table(head, "lrrrr", rows)
 
 
 def summary(measured: str) -> str:
@@ -58,14 +56,54 @@ def summary(measured: str) -> str:
     )
 
 
+def ordinary_summary(ordinary: str) -> str:
+    """Return the losses of the ordinary clients, summed over all servers."""
+    head = ("fault", "servers", "rounds", "lost: proxy", "lost: plain")
+    rows = [
+        (
+            fault,
+            _servers(proxy),
+            str(_total(proxy, "rounds")),
+            *map(_loss, (proxy, plain)),
+            *(str(_total(runs, "shared locks")) for runs in (proxy, plain)),
+        )
+        for fault, (proxy, plain) in _runs_by_fault(ordinary).items()
+    ]
+    return table((*head, "shared locks: proxy", "shared locks: plain"), "llrrrrr", rows)
+
+
+def _runs_by_fault(ordinary: str) -> dict[str, tuple[list[Row], list[Row]]]:
+    """Return the lines of each fault: those with the proxy, and those of the plain set."""
+    runs: dict[str, tuple[list[Row], list[Row]]] = defaultdict(lambda: ([], []))
+    for proxy, plain in _faults(ordinary):
+        runs[proxy["fault"]][0].append(proxy)
+        runs[proxy["fault"]][1].append(plain)
+    return dict(runs)
+
+
+def _servers(runs: list[Row]) -> str:
+    return "; ".join(sorted(run["server"] for run in runs))
+
+
+def _total(runs: list[Row], column: str) -> int:
+    return sum(int(run[column]) for run in runs)
+
+
+def _loss(runs: list[Row]) -> str:
+    return f"{_total(runs, 'lost'):,} of {_total(runs, 'acknowledged'):,}"
+
+
 def merged(old: str, new: str) -> str:
-    """Return the old table with the rows of the new one. Each fault has two lines."""
+    """Return the old table with the rows of the new one. Each fault has two lines.
+
+    The first two cells identify them: the fault, and the server if the table has that column.
+    """
     lines = (old + new).splitlines(keepends=True)
     pairs = zip(lines[::2], lines[1::2], strict=True)
-    return "".join({_cells(first)[0]: first + second for first, second in pairs}.values())
+    return "".join({tuple(_cells(first)[:2]): first + second for first, second in pairs}.values())
 
 
-def _faults(measured: str) -> list[tuple[dict[str, str], dict[str, str]]]:
+def _faults(measured: str) -> list[tuple[Row, Row]]:
     head, _, *lines = (_cells(line) for line in measured.splitlines())
     rows = [dict(zip(head, line, strict=True)) for line in lines]
     return [*zip(rows[::2], rows[1::2], strict=True)]
@@ -76,4 +114,5 @@ def _cells(line: str) -> list[str]:
 
 
 if __name__ == "__main__":
-    MEASURED.write_text(merged(MEASURED.read_text(), (REPORTS / MEASURED.name).read_text()))
+    for path in (MEASURED, ORDINARY):
+        path.write_text(merged(path.read_text(), (REPORTS / path.name).read_text()))

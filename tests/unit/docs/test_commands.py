@@ -26,6 +26,7 @@ OF_OTHERS = {
     "--shrink-minutes": "tests/soak",
     "--checkout": "tests/soak",
     "--handover": "tests/soak",
+    "--server": "tests/comparison",
     "--parallel": "tests/runner/release.py",
     "--reset": "tests/runner/release.py",
     "--upgrade": "requirements/lock.sh",

@@ -2,6 +2,7 @@
 
 import os
 import re
+from functools import reduce
 
 import pytest
 
@@ -12,11 +13,15 @@ from tests.unit.docs.pages import page
 
 RUN = reference_run.drills()
 MEASURED = comparison.MEASURED.read_text("utf-8")
+ORDINARY = comparison.ORDINARY.read_text("utf-8")
 SHOWN = {
-    ("README.md", "comparison"): comparison.headline(MEASURED),
+    ("README.md", "comparison"): comparison.headline(MEASURED, ORDINARY),
     ("docs/evidence/README.md", "reference run"): reference_run.results(RUN),
     ("docs/evidence/README.md", "client libraries"): reference_run.libraries(RUN),
-    ("docs/results.md", "comparison"): comparison.summary(MEASURED),
+    ("docs/results.md", "comparison"): (
+        f"{comparison.summary(MEASURED)}\n{comparison.ORDINARY_TITLE}\n\n"
+        f"{comparison.ordinary_summary(ORDINARY)}"
+    ),
 }
 
 
@@ -45,6 +50,17 @@ def test_partial_run_replaces_only_its_rows() -> None:
         )
 
     assert comparison.merged(measured(kill=1, hang=2), measured(kill=3)) == measured(kill=3, hang=2)
+
+
+def test_runs_of_ordinary_clients_add_up_over_the_servers() -> None:
+    def measured(server: str, lost: int) -> str:
+        proxy = verdict.Result(1, ordinary=verdict.Ordinary(1, 600), server=server)
+        plain = verdict.Result(1, ordinary=verdict.Ordinary(1, 500, lost, lost))
+        return verdict.ordinary_table([verdict.Comparison("`kill`", verdict.Terms(), proxy, plain)])
+
+    runs = [measured("Redis 7.0", 99), measured("Valkey 9.1, TLS", 2), measured("Redis 7.0", 5)]
+    *_, row = comparison.ordinary_summary(reduce(comparison.merged, runs)).splitlines()
+    assert row == "| `kill` | Redis 7.0; Valkey 9.1, TLS | 2 | 0 of 1,200 | 7 of 1,000 | 0 | 7 |"
 
 
 def test_new_comparison_has_one_row_for_each_fault() -> None:
