@@ -148,19 +148,21 @@ class Router:
     def _gate(self) -> object:
         return self.master and (self.master, self.master.is_open, self.master.highest_effect)
 
-    def _is_hurried(self) -> bool:
-        master = self.master
-        is_overdue = master and OVERDUE_S < master.barrier.age_s < HURRY_S
-        return bool(is_overdue or self._lingering) or self.loop.now_s - self._hurry_s < HURRY_S
+    def _interval_s(self) -> float:
+        """Return the time between checks. Slow barriers add few: the machine may be busy."""
+        is_changing = self._lingering or self.loop.now_s - self._hurry_s < HURRY_S
+        if is_changing or self._is_check_wanted:
+            return HURRIED_CHECK_S
+        is_overdue = self.master and OVERDUE_S < self.master.barrier.age_s < HURRY_S
+        return OVERDUE_S if is_overdue else CHECK_S
 
     def _poll(self) -> float:
         """Ask all servers together, which saves wake-ups; return when to do it again."""
-        is_hurried = self._is_hurried()
-        interval_s = HURRIED_CHECK_S if is_hurried or self._is_check_wanted else CHECK_S
+        interval_s = self._interval_s()
         if self.loop.now_s - self._polled_s >= interval_s:
             self._polled_s, self._is_check_wanted = self.loop.now_s, False
             for check in self.checks:
-                check.poll(is_hurried=is_hurried)
+                check.poll(is_hurried=self.master is None and interval_s == HURRIED_CHECK_S)
         return self._polled_s + interval_s
 
     def _listen(self) -> None:
@@ -219,7 +221,12 @@ class Router:
             self.hurry()
 
     def _take_result(self, has_changed: bool) -> None:
-        if has_changed or self.waiting or self.blocked_s is not None or self._is_hurried():
+        if (
+            has_changed
+            or self.waiting
+            or self.blocked_s is not None
+            or self._interval_s() < CHECK_S
+        ):
             self.due_s = self.loop.now_s
         if has_changed:
             self.hurry()
