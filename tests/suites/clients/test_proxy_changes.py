@@ -9,6 +9,7 @@ import pytest
 
 from redis_ha.cluster.changing import switchover, wait
 from redis_ha.errors import RedisHaError
+from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.operations import lifecycle, rotation
 from redis_ha.operations.status import read_status
@@ -17,6 +18,7 @@ from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision.scripts import ScriptRun, StepResult
 from redis_ha.wait import now_s, pause_until
 from tests.suites.support.proxy_writers import KEPT, KEY, NEW, Connection, forwarded, writing
+from tests.suites.support.steps import provision
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("quick_sentinels")]
 
@@ -81,6 +83,14 @@ def test_revoke_cuts_off_a_client_behind_the_proxy(environment: Environment) -> 
         rotation.revoke(environment, "app", print, print)
         with pytest.raises(ConnectionError):
             connection.send("PING")
+
+
+@pytest.mark.night
+def test_clients_with_only_a_password_notice_no_change_of_users(environment: Environment) -> None:
+    with writing(environment) as record:
+        for has_users in (False, True):
+            provision(environment.with_tables(Access(users=has_users)))
+    assert record.failed(NEW) == record.failed(KEPT) == []
 
 
 @pytest.mark.night
