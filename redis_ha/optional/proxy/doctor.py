@@ -10,8 +10,7 @@ from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME as PROXY
 
 CHECK_COST = 0.0025
-"""The share of a core that one proxy's checks take on each Redis and Sentinel. With TLS they are
-more expensive and less frequent."""
+"""The share of a core that one proxy's checks take on each Redis and Sentinel, at most."""
 MAX_CHECK_COST = 0.1
 
 

@@ -163,14 +163,15 @@ def test_haproxy_returns_if_the_new_unit_does_not_start(installed):
         assert "does not confirm writes until" in installed.proxy_state()
 
 
-def test_up_closes_the_connections_once(installed):
+def test_up_closes_the_connections_once(installed, time_limit):
     with writing(installed.environment) as record:
         installed.succeed("up")
     failed = record.failed(KEPT)
     gap_s = record.first_s(KEPT, failed[-1].ended_s) - failed[0].began_s
     print(f"no write for {gap_s:.2f} s")  # noqa: T201
     assert record.first_s(KEPT, failed[0].ended_s) > failed[-1].ended_s
-    assert gap_s < GAP_S or not installed.node.is_machine  # a local node restarts as a whole
+    if installed.node.is_machine:  # a local node restarts as a whole
+        time_limit(gap_s, GAP_S)
     assert installed.program == "redis-proxy"
     assert installed.proxy_state().endswith(", confirms writes")
     assert not read_file(installed.node, HAPROXY_CONFIG)
@@ -190,7 +191,7 @@ def test_proxy_has_its_own_account_and_the_package_stays(installed):
 
 def test_new_settings_and_nodes_close_no_connection(installed):
     inventory = "inventories/haproxy.toml"
-    more = '[proxy]\nconfirm_writes = false\n'
+    more = "[proxy]\nconfirm_writes = false\n"
     more += '[[nodes]]\nname = "redis4"\nhost = 14\nroles = ["redis"]\n'
     with installed.undisturbed():
         with installed.edited(inventory, "[access]", f"{more}[access]"):

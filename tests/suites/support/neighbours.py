@@ -115,8 +115,8 @@ class SharedSet:
         """Run the `up` that upgrades an older release, and check what the client sees."""
         with self.writing() as writes:
             succeeded(self.inv("up"))
-        # The proxy reloads its new file, and closes the connection. Only a running write notices.
-        assert writes.errors in ([], ["Connection closed by server."])
+        # The new proxy replaces HAProxy, so writes fail for a moment: at most 2 s of attempts.
+        assert len(writes.errors) <= 40, writes.errors
 
     def footprint(self):
         """Return the files, processes and firewall rules of the set, by machine."""
