@@ -225,15 +225,9 @@ def wait_ready(environment: Environment, node: Node, former_port: int | None = N
     """
     start_s = now_s()
 
-    def read() -> ProxyStatus:
-        if former_port and former_port != environment.topology.table(Proxy).status_port:
-            with suppress(RedisHaError):
-                return read_status(environment, node, former_port)
-        return read_status(environment, node)
-
     def obstacle() -> str:
         try:
-            status = read()
+            status = _read_either(environment, node, former_port)
         except RedisHaError as error:
             if not node.units.is_active(NAME):
                 raise NotStarted(node.why_down(NAME)) from error
@@ -250,6 +244,13 @@ def wait_ready(environment: Environment, node: Node, former_port: int | None = N
 
     what = f"{node.name}: the proxy has loaded its new configuration and checked all servers"
     wait_until(obstacle, accept=lambda seen: not seen, what=what, timeout_s=READY_S)
+
+
+def _read_either(environment: Environment, node: Node, former_port: int | None) -> ProxyStatus:
+    if former_port and former_port != environment.topology.table(Proxy).status_port:
+        with suppress(RedisHaError):
+            return read_status(environment, node, former_port)
+    return read_status(environment, node)
 
 
 def _refusal(node: Node, reason: str) -> Diagnosis:
