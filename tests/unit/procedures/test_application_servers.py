@@ -181,14 +181,16 @@ def test_variable_does_not_replace_the_password_of_its_proxy(fake, monkeypatch):
 
 
 def test_rotation_keeps_the_password_of_its_proxy(fake, monkeypatch):
-    old = fake.environment.secrets["user_monitor"]
-    assert rotate(fake).waiting.keys() == {"app", "default", "monitor"}
+    waiting = {"monitor": ["app1"], "proxy": ["app1"]}
+    old = {user: fake.environment.secrets[f"user_{user}"] for user in waiting}
+    assert rotate(fake).waiting.keys() == {"app", "default", *waiting}
     with pytest.raises(NotApplicable, match=f"old password of `monitor` {LOCKOUT}"):
         rotate(fake, finish=True)
     assert rotate(fake, "app", finish=True).done == ("app",)
-    assert rotate(fake) == rotation.Rotation(("default",), {"monitor": ["app1"]})
+    assert rotate(fake) == rotation.Rotation(("default",), waiting)
     up(fake)
-    assert all(server.users["monitor"].accepts(old) for server in fake.world.servers())
+    for server in fake.world.servers():
+        assert all(server.users[user].accepts(password) for user, password in old.items())
 
 
 def test_certificates_are_renewed_but_the_ca_stays(fake):
