@@ -103,7 +103,9 @@ def test_recovery_locks_out_no_client(empty):
         for user, name in (("app", "user_app"), ("default", "redis"), ("operator", "user_operator"))
     ]
     lose_folder(fake)
-    assert recover(fake) == Recovery(("app", "operator", "console", "monitor", "backup"), (), True)
+    assert recover(fake) == Recovery(
+        ("app", "operator", "console", "monitor", "backup", "proxy"), (), True
+    )
     assert [name for name in fake.restarts() if " " not in name] == ["redis2", "redis3", "redis1"]
     assert (fake.problems(), fake.keys()) == ([], [sets.KEYS] * 3)
 
