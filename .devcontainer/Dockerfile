@@ -7,7 +7,7 @@ FROM ${BASE_IMAGE}
 RUN set -eu; \
 	apt-get update; \
 	DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-		age ca-certificates composer git haproxy iproute2 less nginx-light npm openssh-client php-apcu php-cli \
+		age ca-certificates composer git iproute2 less nginx-light npm openssh-client php-apcu php-cli \
 		php-curl php-fpm php-gd php-intl php-mbstring php-redis php-sqlite3 php-xml php-zip procps python3-venv \
 		redis-tools socat tini tmux unzip; \
 	rm -r /var/lib/apt/lists/*
