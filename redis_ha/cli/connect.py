@@ -54,11 +54,16 @@ ENDLESS = re.compile(r"(?i)(?<!\S)(monitor|[ps]?subscribe|--stat|--latency\S*|-r
             "print settings or a short program instead", Choices(lambda _: FORMS), "none"
         ),
         "user": Option("the ACL user", default="app", value="NAME"),
+        "site": Option(
+            "the name of the site, for `php-sessions`; only equal names share their keys",
+            default="none",
+            value="NAME",
+        ),
     },
     words=("form",),
 )
 @read_only(when="form")
-def connect(environment: Environment, form: str = "", user: str = "") -> None:
+def connect(environment: Environment, form: str = "", user: str = "", site: str = "") -> None:
     """Open redis-cli on the master, or print a client program.
 
     Words after `--` go to redis-cli: `connect -- GET example:1`.
@@ -75,12 +80,14 @@ def connect(environment: Environment, form: str = "", user: str = "") -> None:
             unknown_name("form", form, FORMS),
             fix=f"a command for Redis goes after `--`: `{CMD} connect -- PING`",
         )
+    if site and form != "php-sessions":
+        raise RedisHaError("--site: only the form `php-sessions` takes it")
     if not environment.provider.running():
         environment.require_up()
     environment.require_own(is_current=True)  # an old folder has old passwords
     args = remainder()
     if form:
-        sys.stdout.write(printed_form(environment, form, user))
+        sys.stdout.write(printed_form(environment, form, user, site))
         output.note(_hint(form))
     elif args and not args[0].startswith("-") and not find_client():
         _send_command(environment, user, args)

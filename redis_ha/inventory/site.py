@@ -1,12 +1,17 @@
 """The folders in which application servers receive the logins of their sites."""
 
 import posixpath
-from typing import Annotated, Literal
+import re
+from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator
+from pydantic import AfterValidator, SerializerFunctionWrapHandler, model_serializer
 
 from redis_ha.values import Name, TextPattern, Unique, table
 
+SESSIONS_KIND = "php-sessions"
+DEFAULT_SITE = "default"
+"""The site whose keys have no prefix of their own, as those of all sites up to 0.11.0."""
+SITE_NAME = TextPattern(r"^[A-Za-z0-9][A-Za-z0-9-]*$", "letters, digits and `-`, such as `shop`")
 Folder = Annotated[
     str,
     TextPattern(
@@ -33,6 +38,19 @@ class SiteLogin:
     """The group of the site's PHP. Only this group can read the files."""
     nodes: Annotated[tuple[Name, ...], *Unique] = ()
     """The nodes that get this login; by default all with the role `site`."""
+    name: Annotated[str, SITE_NAME] | None = None
+    """With `php-sessions`, the name of the site. Only logins with equal names share their sessions.
+    By default it follows from the folder: `etc-shop` for `/etc/shop`."""
+
+    @property
+    def site(self) -> str:
+        """Return the name of the site. Its whole path counts: many folders are called `config`."""
+        return self.name or "-".join(re.findall(r"[A-Za-z0-9]+", self.folder)) or "site"
+
+    @model_serializer(mode="wrap")
+    def _without_unset_name(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Keep a login equal to its record of a release that had no names."""
+        return {key: value for key, value in serialize(self).items() if value is not None}
 
 
 @table
@@ -41,6 +59,10 @@ class Site:
 
     logins: tuple[SiteLogin, ...] = ()
     """One table for each folder."""
+
+    @property
+    def session_logins(self) -> list[SiteLogin]:
+        return [login for login in self.logins if login.kind == SESSIONS_KIND]
 
     def logins_on(self, node: str) -> list[SiteLogin]:
         """Return the logins of a node that has the role."""

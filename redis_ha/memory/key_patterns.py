@@ -14,8 +14,8 @@ ENTRIES, BY_ENTRY, BY_TAG = "entries", "tags by entry", "entries by tag"
 BACKEND, FRONTEND = "backend", "frontend"
 GENERATION = r"(?:[0-9a-f]{8}\.){0,3}"
 """What the extension `redis_sentinel` puts between the prefix and the name of a key."""
-USER_PREFIX = r"[\w.-]+:?"
-"""What `connect php-sessions` puts before the names for a user with a key pattern."""
+USER_PREFIX = r"(?:[\w.-]+:)?[\w.-]+:?"
+"""What a login for PHP sessions puts before the names: for its user, and for its site."""
 SITE_HMAC = re.compile(r"[0-9a-f]{8}_")
 """The prefix that the extension's printed settings give to all caches of a site."""
 

@@ -14,20 +14,23 @@ from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.reading.client import PATIENT_S, connection
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
 from redis_ha.inventory.access import Access
+from redis_ha.inventory.site import DEFAULT_SITE, SESSIONS_KIND, SITE_NAME, Site
 from redis_ha.nodes import Node, loopback
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
+from redis_ha.provision import session_prefixes
 from redis_ha.provision.access.logins import sentinel_user
+from redis_ha.provision.session_prefixes import Prefixes
 from redis_ha.roles import Hook, users
 from redis_ha.templates import render
-from redis_ha.text import endpoint, unknown_name
+from redis_ha.text import endpoint, shorten, unknown_name
 from redis_ha.tool import locate
 
 PASSWORDS = "passwords"
 """The directory in the state folder with one file for each password that a client reads."""
-FORMS_WITH_PASSWORDS = ("env", "php-sessions")
+FORMS_WITH_PASSWORDS = ("env", SESSIONS_KIND)
 CLIENTS = ("redis-cli", "valkey-cli")
 
 
@@ -165,11 +168,11 @@ def _login(environment: Environment, role: str, user: str) -> ClientLogin:
     return ClientLogin(account.user, account.password, folder / name)
 
 
-def printed_form(environment: Environment, form: str, user: str = "") -> str:
+def printed_form(environment: Environment, form: str, user: str = "", site: str = "") -> str:
     """Return settings or sample code. Forms that contain no password read it from a file.
 
     Raises:
-        RedisHaError: there is no such user, or a change of TLS is unfinished.
+        RedisHaError: there is no such user, the site has no name, or a change of TLS is unfinished.
     """
     if environment.tls.is_changing:
         raise NotApplicable("a change of TLS is unfinished", fix=f"`{CMD} up` finishes it")
@@ -179,24 +182,55 @@ def printed_form(environment: Environment, form: str, user: str = "") -> str:
         access.sentinel.save()
     if form in roles.OPTIONAL:
         return SITE_SETTINGS.required_of(form)(environment, access, user)
-    return _render(environment, form, access, user)
-
-
-def sessions_login(environment: Environment) -> str:
-    """Return the login file for PHP sessions. A change of TLS does not affect it."""
-    return _render(environment, "php-sessions", application_access(environment), "")
-
-
-def _render(environment: Environment, form: str, access: ApplicationAccess, user: str) -> str:
-    user_prefix = _key_prefix(environment, user)
+    if form == SESSIONS_KIND:
+        return sessions_login(environment, _session_prefixes(environment, user, site), user)
     return render(
         f"connect/{form}.j2",
         access=access,
         replicas=environment.topology.redis.min_replicas_to_write,
-        user_prefix=user_prefix,
-        prefix=f"{user_prefix}example:",
-        session_database=min(1, environment.topology.redis.databases - 1),
+        prefix=f"{_key_prefix(environment, user)}example:",
     )
+
+
+def sessions_login(environment: Environment, prefixes: Prefixes, user: str = "") -> str:
+    """Return a site's login file for PHP sessions. A change of TLS does not affect it."""
+    return render(
+        f"connect/{SESSIONS_KIND}.j2",
+        login=_login(environment, "redis", _known_user(environment, user)),
+        prefixes=prefixes,
+        session_database=session_database(environment),
+    )
+
+
+def session_database(environment: Environment) -> int:
+    """Return the database of the PHP sessions of all sites."""
+    return min(1, environment.topology.redis.databases - 1)
+
+
+def _session_prefixes(environment: Environment, user: str, site: str) -> Prefixes:
+    """Return the prefixes of a site. A user with keys of its own can stand for its name."""
+    check_site_name(site)
+    if user_prefix := _key_prefix(environment, user):
+        return Prefixes.of(site or DEFAULT_SITE, user_prefix)
+    sites = session_prefixes.read(environment)[0].sites
+    if not site:
+        plain = session_prefixes.owner(sites, Prefixes()) or DEFAULT_SITE
+        raise RedisHaError(
+            "--site is needed: only logins with the same name share their sessions",
+            fix=f"a site that has the prefix `{Prefixes.prefix}` keeps its sessions with `--site "
+            f"{plain}`. Give a new site a name of its own, such as `--site shop`",
+            details=[f"`{name}` has a login from `up`" for name in sites],
+        )
+    logins = environment.topology.table(Site).session_logins
+    if site not in sites and any(login.site == site for login in logins):
+        raise NotApplicable(f"the site `{site}` has no prefix yet", fix=f"`{CMD} up` records it")
+    return session_prefixes.of_site(sites, site)
+
+
+def check_site_name(site: str) -> None:
+    """Refuse a value of `--site` that cannot be part of a key."""
+    if site and not re.fullmatch(SITE_NAME.pattern, site):
+        raise RedisHaError(f"--site: takes {SITE_NAME.words}, not `{shorten(site)}`")
 
 
 def _key_prefix(environment: Environment, user: str) -> str:

@@ -36,7 +36,7 @@ from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import programs, runtime_drift
 from redis_ha.provision.access import firewall
 from redis_ha.roles.guard import NAME as GUARD
-from redis_ha.verdict import applied, changes
+from redis_ha.verdict import applied, changes, of_roles
 from redis_ha.verdict.differences import node_differences
 from redis_ha.verdict.model import Verdict
 from redis_ha.wait import now_s, pause_until
@@ -44,6 +44,7 @@ from redis_ha.wait import now_s, pause_until
 PARALLEL_CHECKS = 10
 NODE_CHECKS: tuple[Callable[[Environment], Iterable[Diagnosis]], ...] = (
     processes.diagnose_files,
+    of_roles.diagnose,
     changes.diagnose_leftovers,
     stray_files.diagnose,
     folder_hazards.diagnose,

@@ -115,7 +115,16 @@ def test_connect_prints_the_login_of_a_user(inv, fake):
     password = fake.environment.secrets["user_monitor"]
     assert password not in inv("connect --form env").out
     assert password in inv("connect --form env --user monitor").out
-    assert inv("connect php-sessions --user monitor").record["password"] == password
+    assert inv("connect php-sessions --user monitor --site shop").record["password"] == password
+
+
+@covers("connect --site")
+def test_connect_prints_the_prefix_of_a_site(inv, fake):
+    assert inv("connect php-sessions --site shop").record["prefix"] == "shop:session:"
+    assert inv("connect php-sessions --site default").record["prefix"] == "session:"
+    assert "`--site default`" in inv("connect php-sessions", status=2).error
+    assert "takes letters" in inv("connect php-sessions --site shop:*", status=2).error
+    assert "--site: only" in inv("connect env --site shop", status=2).error
 
 
 @covers("monitor --once --backups")

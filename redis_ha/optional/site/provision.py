@@ -19,23 +19,25 @@ from redis_ha.errors import (
     WrongPassword,
 )
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.site import Site, SiteLogin
+from redis_ha.inventory.site import SESSIONS_KIND, Site, SiteLogin
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations.connect import sessions_login
+from redis_ha.optional.site import sessions
 from redis_ha.optional.site.role import NAME, ROLE
 from redis_ha.places import CMD
 from redis_ha.provision import hooks, plan
 from redis_ha.provision.access import certificates, users
 from redis_ha.provision.scripts import ScriptRun, run_script
+from redis_ha.provision.session_prefixes import Prefixes
 from redis_ha.roles.users import APP
 from redis_ha.text import last_line
 
 SCRIPT = "provision/site/login.sh"
-CA, SESSIONS = "ca.crt", "sessions.json"
+CA = "ca.crt"
 PASSWORDS = {"redis-password": "redis", "sentinel-password": "sentinel"}
 """TYPO3's password files, each with the role of the servers that accept it."""
-FILES = {"typo3": (CA, *PASSWORDS), "php-sessions": (SESSIONS,)}
+FILES = {"typo3": (CA, *PASSWORDS), SESSIONS_KIND: (sessions.FILE,)}
 """In the order of their installation: TYPO3 connects as soon as it has the passwords."""
 
 
@@ -48,16 +50,16 @@ def is_essential(environment: Environment) -> bool:
 
 @hooks.CONSENT.offer
 def consent(environment: Environment) -> str | None:
-    """Return which files of others would be replaced, and whether TYPO3 needs new settings.
+    """Return which files of others would be replaced, and what the sites would notice.
 
     Raises:
-        RedisHaError: a folder or a group cannot be used.
+        RedisHaError: a folder or a group cannot be used, or two sites cannot be told apart.
     """
-    by_node = for_each(environment.nodes_with(NAME), partial(_existing_files, environment))
-    files = {f"{node}:{path}": by_node[node][path] for node in by_node for path in by_node[node]}
-    impacts = []
-    if foreign := [path for path, origin in files.items() if origin == "foreign"]:
+    files, impacts = _origins(environment), []
+    if foreign := _foreign(files):
         impacts.append(f"replace files that this set did not write ({', '.join(foreign)})")
+    if planned := sessions.plan(environment, foreign):
+        impacts += sessions.logouts(environment, planned)
     changes_user = (
         users.is_changing(environment) or users.next_phase(environment) is not environment.phase
     )
@@ -67,6 +69,16 @@ def consent(environment: Environment) -> str | None:
             "a new redis.php from `typo3.settings`"
         )
     return f"`{CMD} up` would {', and '.join(impacts)}" if impacts else None
+
+
+def _origins(environment: Environment) -> dict[str, str]:
+    """Return `own` or `foreign` for the existing files of all nodes, by `NODE:PATH`."""
+    by_node = for_each(environment.nodes_with(NAME), partial(_existing_files, environment))
+    return {f"{node}:{path}": by_node[node][path] for node in by_node for path in by_node[node]}
+
+
+def _foreign(origins: Mapping[str, str]) -> list[str]:
+    return [path for path, origin in origins.items() if origin == "foreign"]
 
 
 def _existing_files(environment: Environment, node: Node) -> dict[str, str]:
@@ -94,19 +106,34 @@ def install_logins(run: ScriptRun) -> None:
     environment = run.environment
     if not run.is_check and not run.has_servers:
         for_each(all_servers(environment), partial(_require_accepted, environment))
-    texts = {SESSIONS: sessions_login(environment)}
-    for name, role in PASSWORDS.items():
-        texts[name] = f"{environment.accounts.of(role, APP).password}\n"
+    texts = {
+        name: f"{environment.accounts.of(role, APP).password}\n" for name, role in PASSWORDS.items()
+    }
     if environment.tls.is_used:
         texts[CA] = certificates.store_of(environment).trusted
-    for_each(environment.nodes_with(NAME), partial(_install, run, texts))
+    logins = {
+        site: sessions_login(environment, prefixes) for site, prefixes in _record_sites(run).items()
+    }
+    for_each(environment.nodes_with(NAME), partial(_install, run, texts, logins))
+
+
+def _record_sites(run: ScriptRun) -> Mapping[str, Prefixes]:
+    """Record the prefixes of the sites before any file has them, and return them by name."""
+    environment = run.environment
+    foreign = (
+        _foreign(_origins(environment)) if environment.topology.table(Site).session_logins else ()
+    )
+    if not (planned := sessions.plan(environment, foreign)):
+        return {}
+    sessions.record(run, planned)
+    return planned.sites
 
 
 @hooks.INSTALL_AUTHORITIES.offer
 def install_authorities(run: ScriptRun, authorities: str) -> None:
     """Give the sites these CAs. The passwords stay: the servers may not have new ones yet."""
     plan.confirm_impact(run.environment, ROLE, run.request.confirm)
-    for_each(run.environment.nodes_with(NAME), partial(_install, run, {CA: authorities}))
+    for_each(run.environment.nodes_with(NAME), partial(_install, run, {CA: authorities}, {}))
 
 
 def _require_accepted(environment: Environment, server: Server) -> None:
@@ -125,9 +152,18 @@ def _require_accepted(environment: Environment, server: Server) -> None:
             ) from None
 
 
-def _install(run: ScriptRun, texts: Mapping[str, str], node: Node) -> None:
-    """Install those of the files, given by name, that belong to the logins of a node."""
+def _install(
+    run: ScriptRun, common: Mapping[str, str], logins: Mapping[str, str], node: Node
+) -> None:
+    """Install those of the files that belong to the logins of a node.
+
+    Args:
+        common: the files that all sites get, by name.
+        logins: the `sessions.json` of each site.
+    """
     for login in run.environment.topology.table(Site).logins_on(node.name):
+        own = {sessions.FILE: logins[login.site]} if login.site in logins else {}
+        texts = {**common, **own}
         names = [name for name in FILES[login.kind] if name in texts]
         if not names:
             continue

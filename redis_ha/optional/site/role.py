@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from redis_ha import roles
-from redis_ha.inventory.site import Site
+from redis_ha.inventory.site import SESSIONS_KIND, Site
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role, Spec
@@ -22,6 +22,10 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
         yield Contradiction(f"{KEY}.nodes", f"`{name}` is no node with the role {NAME}", ("nodes",))
     if topology.table(Site).logins and not nodes and not named:
         yield Contradiction(KEY, f"add `{NAME}` to the `roles` of the sites' servers", ("nodes",))
+    if any(login.name and login.kind != SESSIONS_KIND for login in topology.table(Site).logins):
+        yield Contradiction(
+            f"{KEY}.name", "a TYPO3 site gets its name from `typo3.settings --site`"
+        )
     yield from dict.fromkeys(problem for node in nodes for problem in _problems(topology, node))
 
 
@@ -34,7 +38,7 @@ def _problems(topology: Any, node: Spec) -> Iterator[Contradiction]:
     if any(login.folder == certificates for login in logins):
         yield Contradiction(f"{KEY}.folder", f"{certificates} is for the node's own certificates")
     has_handler = roles.PROXY in node.roles and topology.table(Proxy).php_sessions
-    if not has_handler and any(login.kind == "php-sessions" for login in logins):
+    if not has_handler and any(login.kind == SESSIONS_KIND for login in logins):
         yield Contradiction(
             KEY,
             f"PHP sessions need the role proxy on {node.name}, and `proxy.php_sessions = true`",

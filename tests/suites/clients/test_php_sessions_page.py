@@ -101,7 +101,7 @@ def test_guide_puts_sessions_into_redis(site: Site) -> None:
     site.shell("systemctl restart $(basename /lib/systemd/system/php*-fpm.service)")
     site.visit()
     site.visit()
-    assert site.follow(check).split() == [site.cookie.replace("PHPSESSID=", "session:")]
+    assert site.follow(check).split() == [site.cookie.replace("PHPSESSID=", "shop:session:")]
 
 
 @pytest.mark.parametrize("signal", ["KILL", "STOP"])

@@ -31,8 +31,8 @@ def offered(written: Page) -> set[tuple[str, str]]:
 
 def test_the_page_has_every_optional_function() -> None:
     hooks = (hook.split(": ") for hook in capabilities())
-    # Only the built-in services take part in drills, and print settings.
-    built_in = ("drill", "site", "ddev", "settings")
+    # Only the built-in services take part in drills, print settings, and add findings.
+    built_in = ("drill", "site", "ddev", "settings", "findings")
     asked = {(layer, name) for layer, name in hooks if layer not in built_in}
     assert len(asked) > 5
     assert offered(ROLES) == asked

@@ -96,6 +96,16 @@ def test_login_for_the_sentinels_opens_no_other_data(
     assert ("'app'" in connect.printed_form(environment, "typo3", user)) is (user == "app")
 
 
+@pytest.mark.parametrize(("site", "prefix"), [("", "shop:session:"), ("de", "shop:de:session:")])
+def test_sessions_of_a_user_stay_below_its_keys(
+    environment: Environment, site: str, prefix: str
+) -> None:
+    environment = with_shop(environment, default=False)
+    assert f'"prefix": "{prefix}"' in connect.printed_form(
+        environment, "php-sessions", "shop", site
+    )
+
+
 def test_default_is_refused_where_it_is_off(environment: Environment) -> None:
     with pytest.raises(RedisHaError, match="refuse clients that send only a password"):
         connect.printed_form(with_shop(environment, default=False), "env", "default")

@@ -47,6 +47,8 @@ def test_named_set_can_have_the_role(edited):
         ("folder", "foldr", "did you mean `folder`"),
         ("typo3", "php-sessions", "need the role proxy on web1"),
         ('"site"', '"proxy"', "add `site` to the `roles`"),
+        (LOGIN, f'{LOGIN}name = "shop:"', "letters, digits and `-`"),
+        (LOGIN, f'{LOGIN}name = "shop"', "`typo3.settings --site`"),
         (LOGIN, "", "web1 has the role site, so it needs"),
         (LOGIN, 2 * LOGIN, "typo3 in /etc/shop"),
         (LOGIN, f'{LOGIN}nodes = ["web1", "web2"]', "`web2` is no node with the role site"),
@@ -55,6 +57,11 @@ def test_named_set_can_have_the_role(edited):
 def test_mistake_is_explained(edited, old, new, error):
     with pytest.raises(InventoryError, match=re.escape(error)):
         edited(old, new)
+
+
+def test_login_without_a_name_equals_its_record_of_0_11(edited):
+    login = {"kind": "typo3", "folder": "/etc/shop", "group": "www-data", "nodes": []}
+    assert tables_of(edited())["site"] == {"logins": [login]}
 
 
 def test_colleague_sees_which_login_changes(edited):
