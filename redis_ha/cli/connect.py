@@ -45,6 +45,13 @@ PROGRAM_FILES = {"redis-py": "app.py", "ioredis": "app.mjs", "phpredis": "app.ph
 LANGUAGES = {"python": "redis-py", "node": "ioredis", "javascript": "ioredis", "php": "phpredis"}
 ENDLESS = re.compile(r"(?i)(?<!\S)(monitor|[ps]?subscribe|--stat|--latency\S*|-r -1)(?!\S)")
 """The arguments with which redis-cli runs until it is interrupted."""
+SITE = Option("the name of the site; only equal names share their keys", None, "none", "NAME")
+SQL_DATABASE = Option(
+    "the SQL database of the live TYPO3 site, or `any`; a copy with another gets its own keys",
+    None,
+    "none",
+    "NAME,NAME",
+)
 
 
 @environment_task(
@@ -54,16 +61,15 @@ ENDLESS = re.compile(r"(?i)(?<!\S)(monitor|[ps]?subscribe|--stat|--latency\S*|-r
             "print settings or a short program instead", Choices(lambda _: FORMS), "none"
         ),
         "user": Option("the ACL user", default="app", value="NAME"),
-        "site": Option(
-            "the name of the site, for `php-sessions`; only equal names share their keys",
-            default="none",
-            value="NAME",
-        ),
+        "site": SITE,
+        "sql_database": SQL_DATABASE,
     },
     words=("form",),
 )
 @read_only(when="form")
-def connect(environment: Environment, form: str = "", user: str = "", site: str = "") -> None:
+def connect(
+    environment: Environment, form: str = "", user: str = "", site: str = "", sql_database: str = ""
+) -> None:
     """Open redis-cli on the master, or print a client program.
 
     Words after `--` go to redis-cli: `connect -- GET example:1`.
@@ -71,8 +77,23 @@ def connect(environment: Environment, form: str = "", user: str = "", site: str 
     Only `env` and `php-sessions` print passwords. The programs read them from
     private files; repeat the command after `secrets.rotate`.
     """
-    from redis_ha.operations.connect import find_client, printed_form
+    from redis_ha.operations.connect import SiteOptions, find_client, printed_form
 
+    _check_form(form, site, sql_database)
+    if not environment.provider.running():
+        environment.require_up()
+    environment.require_own(is_current=True)  # an old folder has old passwords
+    args = remainder()
+    if form:
+        sys.stdout.write(printed_form(environment, form, user, SiteOptions(site, sql_database)))
+        output.note(_hint(form))
+    elif args and not args[0].startswith("-") and not find_client():
+        _send_command(environment, user, args)
+    elif status := _run_client(environment, user, args):
+        raise Exit(code=status)
+
+
+def _check_form(form: str, site: str, sql_database: str) -> None:
     if library := LANGUAGES.get(form.lower()):
         raise RedisHaError(f"unknown form `{form}` (did you mean `{library}`?)")
     if form and form not in FORMS:
@@ -80,19 +101,10 @@ def connect(environment: Environment, form: str = "", user: str = "", site: str 
             unknown_name("form", form, FORMS),
             fix=f"a command for Redis goes after `--`: `{CMD} connect -- PING`",
         )
-    if site and form != "php-sessions":
-        raise RedisHaError("--site: only the form `php-sessions` takes it")
-    if not environment.provider.running():
-        environment.require_up()
-    environment.require_own(is_current=True)  # an old folder has old passwords
-    args = remainder()
-    if form:
-        sys.stdout.write(printed_form(environment, form, user, site))
-        output.note(_hint(form))
-    elif args and not args[0].startswith("-") and not find_client():
-        _send_command(environment, user, args)
-    elif status := _run_client(environment, user, args):
-        raise Exit(code=status)
+    if site and form not in ("php-sessions", "typo3"):
+        raise RedisHaError("--site: only the forms `php-sessions` and `typo3` take it")
+    if sql_database and form != "typo3":
+        raise RedisHaError("--sql-database: only the form `typo3` takes it")
 
 
 def _hint(form: str) -> str:

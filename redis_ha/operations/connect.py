@@ -94,10 +94,27 @@ class ApplicationAccess:
         return [endpoint(*sentinel) for sentinel in self.sentinels]
 
 
-SITE_SETTINGS = Hook[Callable[[Environment, ApplicationAccess, str], str]](
+@dataclass(frozen=True)
+class SiteOptions:
+    """The options that tell a site from others, and from its copies. Each may be missing.
+
+    Raises:
+        RedisHaError: the name cannot be part of a key.
+    """
+
+    name: str = ""
+    sql_database: str = ""
+
+    def __post_init__(self) -> None:
+        if self.name and not re.fullmatch(SITE_NAME.pattern, self.name):
+            raise RedisHaError(f"--site: takes {SITE_NAME.words}, not `{shorten(self.name)}`")
+
+
+NO_SITE = SiteOptions()
+SITE_SETTINGS = Hook[Callable[[Environment, ApplicationAccess, str, SiteOptions], str]](
     "settings", "for_application"
 )
-"""Returns the settings that `connect SERVICE` prints for a user."""
+"""Returns the settings that `connect SERVICE` prints for a user and a site."""
 
 
 def application_access(environment: Environment, user: str = "") -> ApplicationAccess:
@@ -168,7 +185,9 @@ def _login(environment: Environment, role: str, user: str) -> ClientLogin:
     return ClientLogin(account.user, account.password, folder / name)
 
 
-def printed_form(environment: Environment, form: str, user: str = "", site: str = "") -> str:
+def printed_form(
+    environment: Environment, form: str, user: str = "", site: SiteOptions = NO_SITE
+) -> str:
     """Return settings or sample code. Forms that contain no password read it from a file.
 
     Raises:
@@ -181,9 +200,9 @@ def printed_form(environment: Environment, form: str, user: str = "", site: str 
         access.redis.save()
         access.sentinel.save()
     if form in roles.OPTIONAL:
-        return SITE_SETTINGS.required_of(form)(environment, access, user)
+        return SITE_SETTINGS.required_of(form)(environment, access, user, site)
     if form == SESSIONS_KIND:
-        return sessions_login(environment, _session_prefixes(environment, user, site), user)
+        return sessions_login(environment, _session_prefixes(environment, user, site.name), user)
     return render(
         f"connect/{form}.j2",
         access=access,
@@ -209,7 +228,6 @@ def session_database(environment: Environment) -> int:
 
 def _session_prefixes(environment: Environment, user: str, site: str) -> Prefixes:
     """Return the prefixes of a site. A user with keys of its own can stand for its name."""
-    check_site_name(site)
     if user_prefix := _key_prefix(environment, user):
         return Prefixes.of(site or DEFAULT_SITE, user_prefix)
     sites = session_prefixes.read(environment)[0].sites
@@ -225,12 +243,6 @@ def _session_prefixes(environment: Environment, user: str, site: str) -> Prefixe
     if site not in sites and any(login.site == site for login in logins):
         raise NotApplicable(f"the site `{site}` has no prefix yet", fix=f"`{CMD} up` records it")
     return session_prefixes.of_site(sites, site)
-
-
-def check_site_name(site: str) -> None:
-    """Refuse a value of `--site` that cannot be part of a key."""
-    if site and not re.fullmatch(SITE_NAME.pattern, site):
-        raise RedisHaError(f"--site: takes {SITE_NAME.words}, not `{shorten(site)}`")
 
 
 def _key_prefix(environment: Environment, user: str) -> str:

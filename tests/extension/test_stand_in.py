@@ -280,6 +280,50 @@ def test_two_sites_share_no_entries(site: Site, system: dict[str, object]) -> No
     assert site.command(READ).stdout == "old"
 
 
+def with_database(site: Site, mode: str, connection: str) -> Site:
+    """Return an installation of the site whose live SQL database is `shop`."""
+    folder = Path(mkdtemp(dir=site.folder))
+    settings = printed_settings(site.server, mode, site.folder, sql_databases=("shop", "next"))
+    patient = f"'connectTimeoutS' => {TIMEOUT_S}, 'readTimeoutS' => {TIMEOUT_S}, 'server' =>"
+    database = f"$GLOBALS['TYPO3_CONF_VARS']['DB']['Connections']['Default'] = [{connection}];"
+    text = settings.replace("'server' =>", patient).replace("<?php", f"<?php {database}", 1)
+    (folder / "redis.php").write_text(text)
+    return Site(folder, site.server)
+
+
+@EACH_MODE
+@pytest.mark.parametrize(
+    ("connection", "is_live"),
+    [
+        ("'dbname' => 'shop', 'host' => 'another'", True),
+        ("'dbname' => 'Next'", True),
+        ("'url' => 'mysqli://web:word@sql/shop?charset=utf8', 'dbname' => 'unused'", True),
+        ("'path' => '/srv/shop.sqlite'", True),
+        ("'dbname' => 'staging'", False),
+        ("'url' => 'mysqli://web:word@sql/staging', 'dbname' => 'shop'", False),
+    ],
+)
+def test_only_a_copy_leaves_the_keys_of_the_site(
+    site: Site, mode: str, connection: str, is_live: bool
+) -> None:
+    site.command(STORE)
+    other = with_database(site, mode, connection)
+    assert other.command(READ).stdout == ("old" if is_live else "")
+    other.command(STORE.replace("old", "new"))
+    assert site.command(READ).stdout == ("new" if is_live else "old")
+
+
+@pytest.mark.parametrize("mode", ["proxy"])
+def test_a_copy_that_takes_no_prefix_uses_redis_only_in_databases_of_its_own(site: Site) -> None:
+    copy = with_database(site, "proxy", "'dbname' => 'staging'")
+    local = copy.folder / "redis.local.php"
+    local.write_text("<?php return ['databases' => ['pages' => 13]];")
+    assert "needs `databases` for sessions" in copy.command("").stderr
+    local.write_text("<?php return ['databases' => ['sessions' => 12, 'pages' => 13]];")
+    code = "echo $TYPO3_CONF_VARS['SYS']['session']['FE']['options']['database'];"
+    assert copy.command(code).stdout == "12"
+
+
 @pytest.mark.parametrize("mode", ["sentinel"])
 def test_the_own_prefix_of_a_cache_comes_last_and_once(site: Site) -> None:
     local = "<?php return ['prefix' => 'shop_', 'cachePrefix' => 'r2_'];"

@@ -1,16 +1,22 @@
 """Two unrelated sites with the same page and user numbers share one Redis."""
 
+import shutil
+import subprocess
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from redis_ha.operations.connect import SiteOptions
 from redis_ha.optional.typo3 import settings
 from redis_ha.optional.typo3.versions import VERSIONS
+from tests.earlier_releases import read_file
 from tests.extension.redis_set import RedisSet
-from tests.extension.releases import printed_for_set
+from tests.extension.releases import printed_by, printed_for_set
 from tests.extension.web_site import STORIES, Pool, installed, made, pool
 from tests.php.servers import ADDRESS, Server
+from tests.suites.support.typo3_user import Typo3User
 from tests.unit import builders
 
 pytestmark = [
@@ -21,6 +27,8 @@ pytestmark = [
 ]
 PROTECTED = 2
 """The story that is public in the first site, and only for members in the second."""
+BEFORE_NAMES = "f3d6f02d5cb6ee089cd546de45d63e8c4183d5a1"
+"""Release 0.11.0, whose settings know neither a site's name nor its SQL database."""
 
 
 @pytest.fixture(scope="module")
@@ -109,3 +117,67 @@ def test_other_databases_separate_typo3s_own_backends(
         assert_caches_apart(second, first)
         assert [web.act("countSessions") for web in (first, second)] == [1, 1]
         assert [member.session() for member in members] == [("visitor", 2)] * 2
+
+
+def copy_of(site: Path, folder: Path) -> Path:
+    """Copy a site with its encryption key. Its SQL database gets the name of the folder."""
+    socket, name = f"--socket={site.parent}/database/socket", folder.name
+    dump = subprocess.check_output(("mariadb-dump", "--no-defaults", socket, "site"))
+    create = f"CREATE OR REPLACE DATABASE {name}; GRANT ALL ON {name}.* TO site@'{ADDRESS}';"
+    script = f"{create} USE {name};\n".encode() + dump
+    subprocess.run(("mariadb", "--no-defaults", socket), input=script, check=True)
+    shutil.copytree(site, folder, symlinks=True, ignore=shutil.ignore_patterns("pool-*", "var"))
+    path = folder / "config/system/settings.php"
+    path.write_text(path.read_text().replace("'dbname' => 'site'", f"'dbname' => '{name}'"))
+    return folder
+
+
+def at(web: Pool, user: Typo3User) -> Typo3User:
+    """Let a browser send its cookies to another web server."""
+    user.base = f"http://{web.address}/"
+    return user
+
+
+def printed_before_names(mode: str, server: Server, folder: Path) -> str:
+    with_extension = printed_by(BEFORE_NAMES, server, folder)  # it also writes the passwords
+    own = read_file(BEFORE_NAMES, "tests/golden/typo3/13.4.php").replace("6379", str(server.port))
+    own = own.replace("127.0.0.21", ADDRESS).replace("/etc/redis-ha/typo3", str(folder))
+    return with_extension if mode == "sentinel" else own
+
+
+@pytest.mark.parametrize("mode", ["proxy", "sentinel"])
+def test_new_settings_move_only_a_copy_and_a_second_site(
+    mode: str, site: Path, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    def printed(name: str, sql_database: str) -> str:
+        options = settings.SettingsRequest(
+            VERSIONS["13.4"],
+            mode,
+            server=settings.external_address(ADDRESS, server.port),
+            files=settings.SiteFiles.inside(str(tmp_path)),
+        )
+        options = settings.for_site(options, SiteOptions(name, sql_database))
+        return settings.settings_file(builders.folders(tmp_path), options)
+
+    server = Server(tmp_path / "redis", "a-password")
+    server.start()
+    request.addfinalizer(server.stop)
+    staging, blog = (copy_of(site, tmp_path / name) for name in ("staging", "blog"))
+    with ExitStack() as stack:
+        old = stack.enter_context(pool(site, printed=printed_before_names(mode, server, tmp_path)))
+        member, published = old.member(), old.edit(1)
+        assert published in old.story(1)
+
+        for folder, name, database in ((staging, "default", "site"), (blog, "blog", "blog")):
+            other = stack.enter_context(pool(folder, printed=printed(name, database)))
+            assert published not in other.story(1)
+            assert other.member().session()[0] == "visitor"
+            assert other.act("countSessions") == 1
+            assert_caches_apart(other, old)
+            other.act("endSessions", 1)
+
+        new = stack.enter_context(pool(site, printed=printed("default", "site")))
+        assert [at(web, member).session()[0] for web in (new, old)] == ["visitor"] * 2
+        for editing, serving in ((old, new), (new, old)):
+            serving.story(1)
+            assert editing.edit(1) in serving.story(1)

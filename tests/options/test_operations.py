@@ -127,6 +127,14 @@ def test_connect_prints_the_prefix_of_a_site(inv, fake):
     assert "--site: only" in inv("connect env --site shop", status=2).error
 
 
+@covers("connect --sql-database")
+def test_connect_tells_a_typo3_site_from_others_and_from_its_copies(inv, fake):
+    settings = inv("connect typo3 --site blog --sql-database blog_live").out
+    assert ("'blog_'" in settings, "'blog_live'" in settings) == (True, True)
+    assert "add --site, --sql-database" in inv("connect typo3", status=2).error
+    assert "--sql-database: only" in inv("connect env --sql-database any", status=2).error
+
+
 @covers("monitor --once --backups")
 def test_monitor_warns_until_the_folder_has_a_backup(inv, fake):
     assert "OK" in inv("monitor --once").out

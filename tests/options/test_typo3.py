@@ -6,9 +6,12 @@ import pytest
 
 from tests.options.checklist import covers
 
+NEEDED = {"--mode": "proxy", "--site": "default", "--sql-database": "any"}
 SETTINGS = {
     "--typo3 12.4": "TYPO3 12.4",
     "--mode sentinel": ":26379",
+    "--site blog": "'blog_'",
+    "--sql-database shop,shop2": "'shop', 'shop2'",
     "--caches hash": "Redis for TYPO3 13.4: hash;",
     "--only-caches --mode sentinel": "redis-caches.php",
     "--with distributed-locks": "['locking']",
@@ -37,23 +40,46 @@ return ['SYS' => ['session' => ['FE' => $session]]];
 TYPO = "sessions FE: pasword"
 
 
+def command(options=""):
+    """Return the command with these options, and with the needed ones that they leave open."""
+    given = options.replace("--prefix", "--site").split()
+    needed = (f"{name} {value}" for name, value in NEEDED.items() if name not in given)
+    return f"typo3.settings {' '.join(needed)} {options}"
+
+
 @covers(f"typo3.settings {' '.join(line.split()[0] for line in SETTINGS)}")
 def test_each_option_changes_the_settings(inv):
-    plain = inv("typo3.settings").out
+    plain = inv(command()).out
     for options, text in SETTINGS.items():
         assert text not in plain
-        assert text in inv(f"typo3.settings {options}").out
+        assert text in inv(command(options)).out
+
+
+@pytest.mark.parametrize("missing", NEEDED)
+def test_option_that_decides_on_the_keys_is_asked_for(inv, missing):
+    result = inv(command().replace(f"{missing} {NEEDED[missing]}", ""), status=2)
+    assert (result.out, f"add {missing}, so that" in result.error) == ("", True)
+
+
+def test_service_for_stale_pages_needs_only_the_site(inv):
+    assert " blog_ " in inv("typo3.settings --watch --site blog").out
+    assert "add --site, so that" in inv("typo3.settings --watch", status=2).error
+
+
+def test_extension_takes_a_name_in_typo3_12(inv):
+    assert "'blog_'" in inv(command("--typo3 12.4 --site blog --mode sentinel")).out
+    assert "--first-database" in inv(command("--typo3 12.4 --site blog"), status=2).error
 
 
 def test_port_without_a_host_is_refused_unless_it_is_that_of_the_environment(inv):
-    result = inv("typo3.settings --port 6379")
-    assert result.out == inv("typo3.settings").out
+    result = inv(command("--port 6379"))
+    assert result.out == inv(command()).out
     assert "warning: --port has no effect" in result.err
-    assert "needs --host" in inv("typo3.settings --port 7000", status=2).error
+    assert "needs --host" in inv(command("--port 7000"), status=2).error
 
 
 def test_only_caches_needs_the_extension(inv):
-    assert "--mode sentinel" in inv("typo3.settings --only-caches", status=2).err
+    assert "--mode sentinel" in inv(command("--only-caches"), status=2).err
 
 
 @pytest.mark.needs("PHP")

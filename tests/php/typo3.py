@@ -1,6 +1,7 @@
 """A TYPO3 site that consists of settings only, with a running Redis."""
 
 from pathlib import Path
+from typing import Any
 
 from redis_ha import inventory
 from redis_ha.optional.typo3 import settings as typo3_settings
@@ -37,7 +38,7 @@ def write(folder: Path, server: Server) -> None:
     (system / "settings.php").chmod(0o664)
 
 
-def printed_settings(server: Server, mode: str, folder: Path, *, only_caches: bool = False) -> str:
+def printed_settings(server: Server, mode: str, folder: Path, **options: Any) -> str:
     """Return the code that `typo3.settings` prints, with its password file in a folder."""
     request = typo3_settings.SettingsRequest(
         VERSIONS["12.4"],
@@ -45,7 +46,7 @@ def printed_settings(server: Server, mode: str, folder: Path, *, only_caches: bo
         caches=("pages",),
         server=typo3_settings.external_address(ADDRESS, server.port),
         files=typo3_settings.SiteFiles.inside(str(folder)),
-        only_caches=only_caches,
+        **options,
     )
     environment = builders.folders(folder, inventory.load("default"))
     return typo3_settings.settings_file(environment, request)

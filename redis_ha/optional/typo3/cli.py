@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from redis_ha.cli import hooks, options, pages
+from redis_ha.cli.connect import SITE, SQL_DATABASE
 from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import SEVERAL, Choices, Option, names_in, whole
 from redis_ha.cli.output import note, print_json, say, short_path, show, verdict
@@ -42,7 +44,9 @@ RedisOption = partial(Option, ignored_with=("--off",))
     TaskGroup.SITE,
     help={
         "typo3": Option("the version of the site", VERSION_NAMES),
-        "mode": RedisOption("how the site connects to Redis", options.MODES),
+        "mode": RedisOption("how the site connects to Redis", options.MODES, "none"),
+        "site": replace(SITE, excludes=("--prefix",), ignored_with=("--off",)),
+        "sql_database": replace(SQL_DATABASE, ignored_with=("--off", "--watch")),
         "caches": SiteOption("caches to move to Redis", CACHES, "those worth it in that version"),
         "only_caches": SiteOption(
             "leave sessions and locks where they are, such as in another set"
@@ -71,7 +75,7 @@ RedisOption = partial(Option, ignored_with=("--off",))
         ),
         "more": SiteOption("extension caches to move as well", None, "none", "NAME,NAME"),
         "prefix": RedisOption(
-            "a prefix for all keys, if several sites share a Redis", None, "none"
+            "a prefix for all keys, instead of the `NAME_` of --site", None, "none"
         ),
         "first_database": RedisOption(
             "the lowest database to use, if several sites share a Redis", number=whole(0, 100_000)
@@ -89,7 +93,9 @@ def settings(
     environment: Environment,
     *,
     typo3: str = "13.4",
-    mode: str = "proxy",
+    mode: str = "",
+    site: str = "",
+    sql_database: str = "",
     caches: str = "",
     with_: str = "",
     user: str = "",
@@ -110,7 +116,10 @@ def settings(
     """Print the Redis settings for a TYPO3 site.
 
     They contain no password; PHP reads it from a file on the web node.
+    It needs --mode, --site and --sql-database. Give a site the same ones each
+    time; `--site default` stands for the keys without a prefix.
     """
+    from redis_ha.operations.connect import SiteOptions
     from redis_ha.optional.typo3 import settings as typo3_settings
 
     version = typo3_settings.find_version(typo3)
@@ -137,15 +146,19 @@ def settings(
         else typo3_settings.SiteFiles.of(environment.topology.layout),
         only_caches=only_caches,
     )
+    request = typo3_settings.for_site(request, SiteOptions(site, sql_database), is_watch=watch)
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
     ready = typo3_settings.as_after_up(environment)
     text = create(ready, request)
     if port and not host:
-        address = request.server or typo3_settings.address_of(ready, mode)
+        address = request.server or typo3_settings.address_of(ready, request.mode)
         if address.port and port not in (address.port, ready.topology.redis.port):
             raise RedisHaError(f"--port {port} needs --host: the environment uses {address.port}")
         note("warning: --port has no effect without --host")
     sys.stdout.write(text)
+    if not watch:
+        for text in typo3_settings.key_notes(request):
+            note(text)
     if warning := typo3_settings.database_warning(environment, request):
         note(warning)
 

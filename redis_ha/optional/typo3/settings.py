@@ -3,7 +3,7 @@
 import posixpath
 import re
 from base64 import b64encode
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import astuple, dataclass, field, replace
 from gzip import compress
 from itertools import count
@@ -16,11 +16,12 @@ from redis_ha.archive import Entry, tar
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.access import Access, starts_with_users
+from redis_ha.inventory.site import DEFAULT_SITE
 from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, TlsPhase
-from redis_ha.operations.connect import SITE_SETTINGS, ApplicationAccess
+from redis_ha.operations.connect import SITE_SETTINGS, ApplicationAccess, SiteOptions
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME, Proxy
 from redis_ha.optional.typo3.role import PASSWORD_FILE, SENTINEL, SENTINEL_PASSWORD_FILE, Typo3
@@ -63,6 +64,17 @@ VARIABLES = ("REDIS_HOST", "REDIS_PORT", "REDIS_PASSWORD")
 PREFIX = re.compile(r"[A-Za-z0-9-]+_")
 """A prefix has one `_`, at the end, so none is the start of another. A flush deletes all keys that
 start with the prefix."""
+ANY_DATABASE = "any"
+"""Instead of an SQL database: no installation counts as a copy."""
+QUESTIONS = {
+    "--mode": f"`{SENTINEL}` for the extension, which suits most sites, or `proxy`. A site that "
+    "uses Redis must keep its mode; settings that were printed without `--mode` have `proxy`",
+    "--site": f"`{DEFAULT_SITE}` for the first site: it keeps the keys of settings that were "
+    "printed without a name. Each further site needs its own name, such as `blog`",
+    "--sql-database": "the `dbname` of the live site. An installation with another one is a copy, "
+    f"and gets keys of its own. With `{ANY_DATABASE}`, or with SQLite, copies share the keys",
+}
+"""The options that decide which keys a site uses. A default could move a site, or mix up two."""
 CACHE_NAME = re.compile(r"\w+")
 FOLDER = re.compile(r"/[^*'\"`$\\\x00-\x1f]*")
 EXTERNAL_TIMEOUT_S = 10
@@ -137,6 +149,7 @@ class SettingsRequest:
         variables: whether environment variables of PHP can set address and password.
         persistent: whether caches use persistent connections.
         only_caches: whether sessions and locks stay where they are, such as in another set.
+        sql_databases: those of the live site. If there are any, other installations are copies.
     """
 
     version: Typo3Version
@@ -153,12 +166,55 @@ class SettingsRequest:
     persistent: bool = False
     files: SiteFiles = field(default_factory=SiteFiles)
     only_caches: bool = False
+    sql_databases: tuple[str, ...] = ()
 
     @property
     def moved_caches(self) -> tuple[str, ...]:
         """Return all caches that move to Redis, in the order of their databases."""
         selected = self.caches or self.version.caches
         return (*(name for name in LIFETIMES if name in selected), *self.more)
+
+
+def for_site(
+    request: SettingsRequest, site: SiteOptions, *, is_watch: bool = False
+) -> SettingsRequest:
+    """Return the request with the keys of a site. A prefix or databases can stand for its name.
+
+    Args:
+        is_watch: it is for the service that flushes stale pages, which has only one mode, and is
+            installed for one installation.
+
+    Raises:
+        RedisHaError: an option is missing, or the name is invalid.
+    """
+    names = site.sql_database.replace(",", " ").split()
+    answers = {
+        "--mode": request.mode or is_watch,
+        "--site": site.name or request.prefix or request.first_database,
+        "--sql-database": names or is_watch,
+    }
+    if missing := [option for option, answer in answers.items() if not answer]:
+        raise RedisHaError(
+            f"add {', '.join(missing)}, so that the site keeps its keys, and shares none",
+            details=[f"{option}: {QUESTIONS[option]}" for option in missing],
+        )
+    return replace(
+        request,
+        mode=request.mode or NAME,
+        prefix=request.prefix if site.name in ("", DEFAULT_SITE) else f"{site.name}_",
+        sql_databases=() if ANY_DATABASE in names else tuple(names),
+    )
+
+
+def key_notes(request: SettingsRequest) -> Iterator[str]:
+    """Yield what would take a site's sessions away, in case an option is mistaken."""
+    if request.prefix:
+        yield (
+            f"the site's keys begin with `{request.prefix}`; one that has sessions without that "
+            f"prefix keeps them only with `--site {DEFAULT_SITE}`"
+        )
+    if names := " or ".join(f"`{name}`" for name in request.sql_databases):
+        yield f"an installation whose `dbname` is not {names} is a copy, and gets other keys"
 
 
 def find_version(name: str) -> Typo3Version:
@@ -269,6 +325,7 @@ def settings_file(
         ca=ca,
         user=request.user,
         prefix=request.prefix,
+        sql_databases=request.sql_databases,
         persistent=request.persistent,
         variables=VARIABLES if request.variables else (),
         password_file=_on(node, request.files.password),
@@ -364,6 +421,7 @@ def _through_sentinels(
         is_changing=environment.tls.is_changing,
         min_replicas=environment.topology.table(Redis).min_replicas_to_write,
         prefix=request.prefix,
+        sql_databases=request.sql_databases,
         password_file=files[0],
         sentinel_file=files[1],
         files=files[:1] if server else files,
@@ -435,10 +493,10 @@ def removal_script(version: Typo3Version) -> str:
 def _check_names(request: SettingsRequest) -> None:
     """Check the prefix, and the names of the extensions' caches."""
     version, prefix = request.version, request.prefix
-    if prefix and "keyPrefix" not in version.more:
+    if prefix and "keyPrefix" not in version.more and request.mode != SENTINEL:
         raise RedisHaError(
-            f"--prefix: TYPO3 {version.name} does not support it; use --first-database to separate "
-            "sites"
+            f"--site, --prefix: TYPO3 {version.name} does not support a prefix; use "
+            "--first-database to separate sites"
         )
     if prefix and not PREFIX.fullmatch(prefix):
         raise RedisHaError(f"--prefix: takes letters followed by `_`, not `{shorten(prefix)}`")
@@ -463,7 +521,9 @@ def _check_choices(
 
 
 @SITE_SETTINGS.offer
-def for_application(environment: Environment, access: ApplicationAccess, user: str) -> str:
+def for_application(
+    environment: Environment, access: ApplicationAccess, user: str, site: SiteOptions
+) -> str:
     """Return the settings of a site on this machine. With a local proxy it needs no extension."""
     has_proxy = any(not address.node.is_machine for address in access.proxies)
     request = SettingsRequest(
@@ -472,4 +532,4 @@ def for_application(environment: Environment, access: ApplicationAccess, user: s
         user=user,
         files=SiteFiles(str(access.redis.file), str(access.sentinel.file), str(access.ca)),
     )
-    return settings_file(environment, request)
+    return settings_file(environment, for_site(request, site))

@@ -9,8 +9,8 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
- * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
- * commit that one:
+ * A staging site needs keys of its own. If its SQL database does not tell it from the live site, it gets a
+ * redis.local.php beside this file. Do not commit that one:
  *
  *     <?php return ['databases' => ['sessions' => 12, 'pages' => 13, …]];
  *
@@ -63,7 +63,15 @@ $cachesInRedis = (static function (): array {
         );
     }
 
+    // An installation with another SQL database is a copy, such as a staging site. It must not use the site's keys.
+    $sql = $GLOBALS['TYPO3_CONF_VARS']['DB']['Connections']['Default'] ?? [];
+    $sqlDatabase = rawurldecode(ltrim((string)parse_url((string)($sql['url'] ?? ''), PHP_URL_PATH), '/')) ?: (string)($sql['dbname'] ?? '');
+    $isCopy = !in_array(strtolower($sqlDatabase), ['', 'shop', 'it\'s'], true);
+
     $cause = $password === false ? "its password cannot be read in $file" : null;
+    if ($isCopy && ($shared = array_diff(['sessions', ...$names], array_keys($local['databases'])))) {
+        $cause ??= "`$sqlDatabase` is the SQL database of a copy, so redis.local.php needs `databases` for " . implode(', ', $shared);
+    }
     // `redis:status` and `typo3.check` report this note. Programs that only read the settings leave it alone.
     $note = null;
     if (class_exists(\TYPO3\CMS\Core\Core\Environment::class, false) && !defined('RedisHa\ONLY_READS_SETTINGS')) {

@@ -9,8 +9,8 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
- * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
- * commit that one:
+ * A staging site needs keys of its own. If its SQL database does not tell it from the live site, it gets a
+ * redis.local.php beside this file. Do not commit that one:
  *
  *     <?php return ['prefix' => 'staging_'];
  *

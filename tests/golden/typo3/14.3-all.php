@@ -9,8 +9,8 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
- * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
- * commit that one:
+ * A staging site needs keys of its own. If its SQL database does not tell it from the live site, it gets a
+ * redis.local.php beside this file. Do not commit that one:
  *
  *     <?php return ['prefix' => 'staging_'];
  *
@@ -61,6 +61,14 @@ $cachesInRedis = (static function (): array {
             __DIR__ . '/redis.local.php must return an array with some of these keys and types: ' . json_encode($defaults)
             . ". 'databases' is [NAME => NUMBER], and the names are " . implode(', ', $parts),
         );
+    }
+
+    // An installation with another SQL database is a copy, such as a staging site. It must not use the site's keys.
+    $sql = $GLOBALS['TYPO3_CONF_VARS']['DB']['Connections']['Default'] ?? [];
+    $sqlDatabase = rawurldecode(ltrim((string)parse_url((string)($sql['url'] ?? ''), PHP_URL_PATH), '/')) ?: (string)($sql['dbname'] ?? '');
+    $isCopy = !in_array(strtolower($sqlDatabase), ['', 'shop'], true);
+    if ($isCopy) {
+        $local['prefix'] = 'copy-' . substr(sha1("{$local['prefix']} $sqlDatabase"), 0, 8) . '_';
     }
     $server += $local['prefix'] === '' ? [] : ['keyPrefix' => $local['prefix']];
 
@@ -113,7 +121,8 @@ $cachesInRedis = (static function (): array {
     }
 
     // Sessions of the install tool. If Redis does not answer, it uses files.
-    $GLOBALS['TYPO3_CONF_VARS']['BE']['installToolSessionHandler'] = [
+    // They take no prefix, so a copy keeps them in files.
+    $isCopy || $GLOBALS['TYPO3_CONF_VARS']['BE']['installToolSessionHandler'] = [
         'className' => \TYPO3\CMS\Install\Service\Session\RedisSessionHandler::class,
         'options' => [
             'host' => $server['hostname'],

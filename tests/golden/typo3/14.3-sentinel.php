@@ -10,8 +10,8 @@
  *         require __DIR__ . '/redis.php';
  *     }
  *
- * An installation that needs keys of its own, such as a staging site, gets a redis.local.php beside this file. Do not
- * commit that one:
+ * A staging site needs keys of its own. If its SQL database does not tell it from the live site, it gets a
+ * redis.local.php beside this file. Do not commit that one:
  *
  *     <?php return ['prefix' => 'staging_'];
  *
@@ -45,6 +45,14 @@ $cachesInRedis = (static function (): array {
             __DIR__ . '/redis.local.php must return an array with some of these keys and types: ' . json_encode($defaults)
             . ". 'databases' is [NAME => NUMBER], and the names are " . implode(', ', $parts),
         );
+    }
+
+    // An installation with another SQL database is a copy, such as a staging site. It must not use the site's keys.
+    $sql = $GLOBALS['TYPO3_CONF_VARS']['DB']['Connections']['Default'] ?? [];
+    $sqlDatabase = rawurldecode(ltrim((string)parse_url((string)($sql['url'] ?? ''), PHP_URL_PATH), '/')) ?: (string)($sql['dbname'] ?? '');
+    $isCopy = !in_array(strtolower($sqlDatabase), ['', 'shop'], true);
+    if ($isCopy) {
+        $local['prefix'] = 'copy-' . substr(sha1("{$local['prefix']} $sqlDatabase"), 0, 8) . '_';
     }
 
     $autoloader = dirname(__DIR__) . '/ext/redis_sentinel/autoload.php'; // for classic mode

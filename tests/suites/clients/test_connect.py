@@ -74,7 +74,8 @@ def running_program(nodes: LocalSet, form: str, folder: Path) -> Iterator[Path]:
     """Save a form and run it; yield the file with its output."""
     name, command, user = PROGRAMS[form]
     has_user = user and nodes.environment.accounts.has_users
-    printed = nodes.run("connect", form, *(("--user", user) if has_user else ()))
+    site = ("--site=default", "--sql-database=site") if form == "typo3" else ()
+    printed = nodes.run("connect", form, *site, *(("--user", user) if has_user else ()))
     assert any(secret in printed.out for secret in nodes.inv.secrets) is (form == "env")
     (folder / name).write_text(printed.out)
     log = folder / f"{form}.log"

@@ -84,7 +84,8 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
             assert f"the move from {source.url} is unfinished" in status.record["problems"][0]
             assert "is unfinished" in inv("restart").error
             prepared = succeeded(inv("connect", "env")).out
-            succeeded(inv("typo3.settings", "--mode", "sentinel"))
+            site = ("--site=default", "--sql-database=site")
+            succeeded(inv("typo3.settings", "--mode", "sentinel", *site))
             source("CLIENT", "KILL", "TYPE", "replica")
             wait_for_key(nodes, source, "after the broken link")
             result = succeeded(question.answer("y"))

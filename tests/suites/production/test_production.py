@@ -37,7 +37,7 @@ DAILY_WORK = (
     "sentinel",
     "memory",
     "logs.redis",
-    "typo3.settings",
+    "typo3.settings --mode proxy --site default --sql-database site",
     pytest.param("typo3.check", marks=NEEDS_SITE),
     "switchover",
     "events",

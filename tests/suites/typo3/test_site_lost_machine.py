@@ -113,7 +113,7 @@ def web_servers(site: Path, nodes: LocalSet) -> Iterator[dict[str, Pool]]:
     with ExitStack() as stack:
         for number, (way, (mode, has_apcu)) in enumerate(WAYS.items()):
             options = ("--typo3=13.4", f"--mode={mode}", f"--folder={site}", f"--prefix={number}_")
-            printed = nodes.run("typo3.settings", *options).out
+            printed = nodes.run("typo3.settings", "--sql-database=site", *options).out
             advised = re.findall(r"default_socket_timeout = \d+", printed)
             php = [f"-d{line.replace(' ', '')}" for line in (f"apc.enabled={has_apcu}", *advised)]
             pools[way] = stack.enter_context(web_site.pool(site, printed=printed, php=php))

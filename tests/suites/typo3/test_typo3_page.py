@@ -47,7 +47,10 @@ def second_site(walk: Walk, sections: dict[str, str], folder: Path) -> Iterator[
     site.accept_any_address()
     walk.follow("A second site")
     texts = {
-        key: text.replace(str(walk.site.folder), str(folder)) for key, text in sections.items()
+        key: text.replace(str(walk.site.folder), str(folder)).replace(
+            "--site default", "--site blog"
+        )
+        for key, text in sections.items()
     }
     second = replace(walk, site=site, sections=texts)
     second.follow("2. Collect the files for the site")

@@ -14,6 +14,7 @@ from redis_ha.roles import users as users_role
 from redis_ha.secrets import Secrets
 from tests.unit import builders
 
+SITE = connect.SiteOptions("default", "shop")
 PASSWORDS = {"redis": "one word", "sentinel": "it's", "user_app": "$HOME\\n"}
 
 
@@ -47,7 +48,7 @@ def test_a_program_reads_the_password_from_a_private_file(environment: Environme
 
 def test_typo3_without_a_proxy_asks_the_sentinels(environment: Environment) -> None:
     tls.save_phase(environment.folder, tls.TlsPhase.TLS)
-    settings = connect.printed_form(environment, "typo3")
+    settings = connect.printed_form(environment, "typo3", site=SITE)
     assert "'sentinels' => [" in settings
     for file in ("passwords/redis", "passwords/sentinel", "certificates/ca.crt"):
         assert f"/{file}'" in settings
@@ -93,7 +94,7 @@ def test_login_for_the_sentinels_opens_no_other_data(
     assert f"REDIS_USERNAME={user}\n" in variables
     assert f"REDIS_SENTINEL_USERNAME={asking}\n" in variables
     assert ("user_app" in variables) is (user == "app")
-    assert ("'app'" in connect.printed_form(environment, "typo3", user)) is (user == "app")
+    assert ("'app'" in connect.printed_form(environment, "typo3", user, SITE)) is (user == "app")
 
 
 @pytest.mark.parametrize(("site", "prefix"), [("", "shop:session:"), ("de", "shop:de:session:")])
@@ -102,7 +103,7 @@ def test_sessions_of_a_user_stay_below_its_keys(
 ) -> None:
     environment = with_shop(environment, default=False)
     assert f'"prefix": "{prefix}"' in connect.printed_form(
-        environment, "php-sessions", "shop", site
+        environment, "php-sessions", "shop", connect.SiteOptions(site)
     )
 
 

@@ -31,9 +31,19 @@ REQUESTS = {
     "12.4": SettingsRequest(V12, "proxy"),
     "13.4": SettingsRequest(V13, "proxy"),
     "14.3": SettingsRequest(V14, "proxy"),
-    "12.4-all": SettingsRequest(V12, "proxy", V12.movable, V12.packages, "it's \\ mine", tls=True),
+    "12.4-all": SettingsRequest(
+        V12,
+        "proxy",
+        V12.movable,
+        V12.packages,
+        "it's \\ mine",
+        tls=True,
+        sql_databases=("Shop", "it's"),
+    ),
     "13.4-all": SettingsRequest(V13, "proxy", V13.movable, V13.packages, "typo3", tls=True),
-    "14.3-all": SettingsRequest(V14, "proxy", V14.movable, V14.packages, "typo3", tls=True),
+    "14.3-all": SettingsRequest(
+        V14, "proxy", V14.movable, V14.packages, "typo3", tls=True, sql_databases=("shop",)
+    ),
     "13.4-sentinel": SettingsRequest(V13, "sentinel"),
     "14.3-sentinel": SettingsRequest(
         V14,
@@ -45,6 +55,7 @@ REQUESTS = {
         more=("news",),
         prefix="shop_",
         first_database=4,
+        sql_databases=("shop",),
     ),
     "13.4-direct": SettingsRequest(V13, "direct", ("pages",)),
     "13.4-other": SettingsRequest(
@@ -207,7 +218,7 @@ def test_settings_before_the_first_up_have_its_user_and_tls(tmp_path: Path) -> N
 NOT_SEPARATED = {
     "a prefix in 12": (
         SettingsRequest(V12, "proxy", prefix="shop_"),
-        "--prefix: TYPO3 12.4 does not support it",
+        "--prefix: TYPO3 12.4 does not support a prefix",
     ),
     "a prefix that begins others": (
         SettingsRequest(V13, "proxy", prefix="shop"),
