@@ -204,10 +204,10 @@ def test_an_installation_can_have_keys_of_its_own(site: Site, mode: str, local: 
 def test_the_local_file_has_the_settings_that_must_survive_a_new_print(site: Site) -> None:
     setup = r"RedisHa\Typo3Sentinel\Setup"
     code = f"var_export({setup}::hasOneWebServer()); echo ' ', {setup}::places()['pages'];"
-    assert site.command(code).stdout == f"true database 5, prefix `{SITE_PREFIX}`"
-    local = "<?php return ['oneWebServer' => false, 'cachePrefix' => 'r2_'];"
+    assert site.command(code).stdout == f"false database 5, prefix `{SITE_PREFIX}`"
+    local = "<?php return ['oneWebServer' => true, 'cachePrefix' => 'r2_'];"
     (site.folder / "redis.local.php").write_text(local)
-    assert site.command(code).stdout == f"false database 5, prefix `{SITE_PREFIX}r2_`"
+    assert site.command(code).stdout == f"true database 5, prefix `{SITE_PREFIX}r2_`"
 
 
 @pytest.mark.parametrize("mode", ["sentinel"])

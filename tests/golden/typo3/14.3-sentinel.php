@@ -15,7 +15,7 @@
  *
  *     <?php return ['prefix' => 'staging_'];
  *
- * If several web servers share the site, each needs that file with 'oneWebServer' => false.
+ * With 'oneWebServer' => true in that file, all locks work while Redis is away, but only for a single web server.
  *
  * These files contain only a password: mode 0640, group of the web server's PHP. Without one TYPO3 works without Redis.
  *
@@ -32,7 +32,7 @@ $cachesInRedis = (static function (): array {
         'pages' => 7,
         'news' => 14,
     ];
-    $defaults = ['prefix' => 'shop_', 'cachePrefix' => '', 'oneWebServer' => true, 'persistent' => true, 'databases' => []];
+    $defaults = ['prefix' => 'shop_', 'cachePrefix' => '', 'oneWebServer' => false, 'persistent' => true, 'databases' => []];
     $local = is_file(__DIR__ . '/redis.local.php') ? require __DIR__ . '/redis.local.php' : [];
     $local = is_array($local) ? array_replace($defaults, $local) : [];
     $parts = [...array_keys($databases), 'frontendSessions'];
