@@ -39,6 +39,9 @@ WRITES = {
     "extension: removeAll": "sessions()->removeAll();",
     "extension: removeEnded": "sessions()->removeEnded(-60, -60);",
     "extension: sessions of a user": "$manager->invalidateAllSessionsByUserId(sessions(), 7);",
+    "extension: strict lock": r"""$client = RedisHa\Typo3Sentinel\Clients::site();
+        $lease = new RedisHa\Typo3Sentinel\Locking\Lease($client, 3, 'import', 30, isStrict: true);
+        $lease->take($client->deadline) || print 'busy';""",
 }
 UNCONFIRMED = "replicas confirmed"
 

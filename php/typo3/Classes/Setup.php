@@ -79,7 +79,7 @@ final class Setup
     ): void {
         $databases ??= (new Typo3Version())->getMajorVersion() < 13 ? self::DATABASES_OF_12 : self::DATABASES;
         $settings = new Settings(...$servers);
-        $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority, $prefix);
+        $locks = new LockSettings($databases['locks'] ?? null, $oneWebServer, $lockLifetimeS, $lockPriority, $prefix, $minReplicas);
         self::reserve($settings, $databases);
         Clients::setSite($settings, array_keys($databases));
         foreach ($databases as $part => $database) {

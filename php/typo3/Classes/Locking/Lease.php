@@ -11,6 +11,7 @@ use RedisHa\Sentinel\Deadline;
 use RedisHa\Sentinel\Replication;
 use RedisHa\Sentinel\System;
 use RedisHa\Sentinel\Unavailable;
+use RedisHa\Typo3Sentinel\Confirmation;
 
 /**
  * One holder's claim to a lock in Redis.
@@ -98,6 +99,7 @@ final class Lease
      * @param int $lifetimeS how long the lock stays when Redis cannot know whether its holder lives
      * @param bool $isStrict false takes the lock in case of doubt, and from a holder that has had it for the lifetime
      * @param string $site holders of different sites do not wait for each other
+     * @param int|null $minReplicas the master's `min-replicas-to-write`, if the site knows it
      */
     public function __construct(
         private readonly Client $client,
@@ -106,6 +108,7 @@ final class Lease
         private readonly int $lifetimeS,
         private readonly bool $isStrict,
         private readonly string $site = '',
+        private readonly ?int $minReplicas = null,
     ) {
         $this->key = 'lock:' . sha1($name);
         $this->holder = bin2hex(random_bytes(8));
@@ -171,11 +174,13 @@ final class Lease
 
     private function claim(float|Deadline $waitS, bool $mustHaveIt): bool
     {
+        // A master that is cut off still takes writes for a moment, and its successor would not have the lock.
+        $replicas = $this->isStrict ? Confirmation::replicas($this->client, $this->minReplicas) : 0;
         [$result] = $this->client->run(function (Replication $master) use ($mustHaveIt): array {
             $this->subscribe();
 
             return [$this->takeCommand($master->id, $mustHaveIt)];
-        }, $this->database, $waitS);
+        }, $this->database, $waitS, replicas: $replicas);
         $this->isWatched = $result === 1;
 
         return $result !== 0;

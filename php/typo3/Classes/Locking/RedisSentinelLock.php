@@ -145,6 +145,7 @@ final class RedisSentinelLock implements LockingStrategyInterface
             $settings->lifetimeS,
             $isStrict,
             $settings->site,
+            $settings->minReplicas,
         );
         while (!$lease->take($this->waitS())) {
             if (!$mayWait) {

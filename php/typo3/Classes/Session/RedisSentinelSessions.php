@@ -11,6 +11,7 @@ use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Memory;
 use RedisHa\Sentinel\Unavailable;
 use RedisHa\Typo3Sentinel\Clients;
+use RedisHa\Typo3Sentinel\Confirmation;
 use RedisHa\Typo3Sentinel\Setup;
 use TYPO3\CMS\Core\Session\Backend\DatabaseSessionBackend;
 use TYPO3\CMS\Core\Session\Backend\Exception\SessionNotCreatedException;

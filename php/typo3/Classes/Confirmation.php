@@ -2,14 +2,14 @@
 
 declare(strict_types=1);
 
-namespace RedisHa\Typo3Sentinel\Session;
+namespace RedisHa\Typo3Sentinel;
 
 use RedisHa\Sentinel\Client;
 use RedisHa\Sentinel\CommandFailed;
 use RedisHa\Sentinel\Memory;
 use RedisHa\Sentinel\Unavailable;
 
-/** How many replicas confirm a session: as many as the master requires for each write. */
+/** How many replicas confirm a session or a lock: as many as the master requires for each write. */
 final class Confirmation
 {
     private const SETTING = 'min-replicas-to-write';
