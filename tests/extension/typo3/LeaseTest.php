@@ -65,6 +65,30 @@ final class LeaseTest extends RedisTestCase
         self::assertTrue($this->lease($next, isStrict: false)->take());
     }
 
+    public function testTheLifetimeBeginsAgainWithANewMaster(): void
+    {
+        $holder = $this->lease(lifetimeS: 0);
+        $holder->take();
+
+        $next = $this->successorOf($this->redis);
+        $cleaner = new Lease($this->client($next), 0, 'other', 3600, true);
+        array_map(static fn (): bool => $cleaner->take(), range(1, 100));
+
+        self::assertFalse($this->lease($next)->take());
+        self::assertFalse($this->lease($next)->take());
+    }
+
+    public function testTheLockOfAFormerMasterEndsAfterOneMoreLifetime(): void
+    {
+        $holder = $this->lease();
+        $holder->take();
+
+        $waiter = $this->lease($this->successorOf($this->redis), lifetimeS: 1);
+
+        self::assertFalse($waiter->take());
+        wait_until($waiter->take(...), 'the lock is free');
+    }
+
     public function testAPageIsTakenOverAfterTheLifetime(): void
     {
         $slow = $this->lease(lifetimeS: 0, isStrict: false);

@@ -35,7 +35,8 @@ final class Lease
      * taken, 2 if it is taken but Redis does not know whether the holder lives.
      *
      * A claim has the holder, the master on which it subscribed, and the end of the lifetime. A key with a time
-     * limit is one of the first release. A random lock whose holders have gone is removed too.
+     * limit is one of the first release. A random lock whose holders have gone is removed too. A holder
+     * cannot subscribe on a new master while it works, so the first script that finds its claim there renews it, once.
      * A script that begins with DEL may write to a full Redis.
      */
     private const TAKE = "local channel, suffix = '" . self::CHANNEL . "', '" . self::SITES . "'\n" . <<<'LUA'
@@ -56,19 +57,30 @@ final class Lease
           local isInDoubt = claim.master ~= master or not isWatched
           return (isAlive and (isStrict or isInTime)) or (isStrict and isInTime and isInDoubt)
         end
+        local function isInherited(claim)
+          return claim.holder and claim.master ~= '' and claim.master ~= master and not lives(claim.holder)
+        end
         local ofAll, ofSite = parse(redis.call('GET', KEYS[1])), parse(redis.call('HGET', KEYS[2], site))
         if mustHaveIt and (ofAll.holder ~= common or ofSite.holder ~= me) then return 0 end
-        if redis.call('PTTL', KEYS[1]) > 0 or blocks(ofAll, common) or blocks(ofSite, me) then return 0 end
+        if redis.call('PTTL', KEYS[1]) > 0 or blocks(ofAll, common) then return 0 end
 
-        local watcher, ending = isWatched and master or '', now + lifetime
+        local holder, watcher, ending = me, isWatched and master or '', now + lifetime
+        if isStrict and ofSite.holder ~= me and isInherited(ofSite) then
+          holder, watcher = ofSite.holder, ''
+        elseif blocks(ofSite, me) then
+          return 0
+        end
         redis.call('DEL', KEYS[1])
-        redis.call('HSET', KEYS[2], site, string.format('%s %s %d', me, watcher, ending))
+        redis.call('HSET', KEYS[2], site, string.format('%s %s %d', holder, watcher, ending))
         if redis.call('HLEN', KEYS[2]) > 1 then watcher, ending = '', math.max(ending, ofAll.ending) end
         redis.call('SET', KEYS[1], string.format('%s %s %d', common, watcher, ending))
+        if holder ~= me then return 0 end
 
         local other = string.match(redis.call('RANDOMKEY'), '^lock:%x+$')
         local claim = other and isWatched and parse(redis.call('GET', other))
-        if claim and claim.holder and now > claim.ending and not lives(claim.holder) then
+        if claim and isInherited(claim) then
+          redis.call('SET', other, string.format('%s  %d', claim.holder, math.max(claim.ending, now + lifetime)))
+        elseif claim and claim.holder and now > claim.ending and not lives(claim.holder) then
           redis.call('DEL', other, other .. suffix)
         end
         return isWatched and 1 or 2
