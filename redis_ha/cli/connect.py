@@ -18,7 +18,7 @@ from redis_ha.cli import output
 from redis_ha.cli.effects import read_only
 from redis_ha.cli.options import Choices, Option
 from redis_ha.cli.parser import remainder
-from redis_ha.cli.streams import following
+from redis_ha.cli.streams import following, print_secret
 from redis_ha.cli.task import TaskGroup, environment_task
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -77,7 +77,12 @@ def connect(
     Only `env` and `php-sessions` print passwords. The programs read them from
     private files; repeat the command after `secrets.rotate`.
     """
-    from redis_ha.operations.connect import SiteOptions, find_client, printed_form
+    from redis_ha.operations.connect import (
+        FORMS_WITH_PASSWORDS,
+        SiteOptions,
+        find_client,
+        printed_form,
+    )
 
     _check_form(form, site, sql_database)
     if not environment.provider.running():
@@ -85,7 +90,8 @@ def connect(
     environment.require_own(is_current=True)  # an old folder has old passwords
     args = remainder()
     if form:
-        sys.stdout.write(printed_form(environment, form, user, SiteOptions(site, sql_database)))
+        text = printed_form(environment, form, user, SiteOptions(site, sql_database))
+        (print_secret if form in FORMS_WITH_PASSWORDS else sys.stdout.write)(text)
         output.note(_hint(form))
     elif args and not args[0].startswith("-") and not find_client():
         _send_command(environment, user, args)

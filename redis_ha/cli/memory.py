@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import asdict
+from json import dumps
 from typing import TYPE_CHECKING
 
 from redis_ha import report
@@ -11,6 +12,7 @@ from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option, whole
 from redis_ha.cli.output import note, print_json, saved, say, show, table, verdict
 from redis_ha.cli.permission import CONFIRM, require_permission
+from redis_ha.cli.streams import print_secret
 from redis_ha.cli.task import TaskGroup, existing_set, require_servers, server_task
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.finding import Finding, failures
@@ -90,9 +92,9 @@ def memory(
     with output.spinner("reading keys"):
         measured = run.examine_memory(environment, over_s=over or 0, every=every)
     findings, record = rules.check_memory(measured), rules.memory_json(measured)
-    path = report.keep_report("memory", environment.choice.name, record)
+    path = report.keep_report("memory", environment.choice.name, record, is_private=True)
     if json:
-        print_json(record)
+        print_secret(f"{dumps(record, indent=2)}\n")
     else:
         _show(measured, findings)
     saved(path)

@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from redis_ha import proc
 from redis_ha.cli import installation
 from redis_ha.cli.output import note, say
+from redis_ha.cli.streams import print_secret
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 
@@ -96,7 +97,7 @@ def print_password(environment: Environment, name: str) -> None:
     """
     if name in environment.secrets.unsaved:
         raise RedisHaError("there is no password yet", fix=f"`{CMD} up` generates it")
-    sys.stdout.write(f"{environment.secrets[name]}\n")
+    print_secret(f"{environment.secrets[name]}\n")
 
 
 def hold_tunnel(node: Node) -> None:

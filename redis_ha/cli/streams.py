@@ -5,6 +5,7 @@ import io
 import os
 import select
 import signal
+import stat
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -95,3 +96,28 @@ def following() -> Iterator[None]:
             cleanup.callback(signal.setitimer, signal.ITIMER_REAL, 0)
             signal.setitimer(signal.ITIMER_REAL, CHECK_S, CHECK_S)
         yield
+
+
+def print_secret(text: str) -> None:
+    """Print a text that other users must not read, even if the shell has opened a file for it."""
+    if remark := _make_private():
+        sys.stderr.write(f"{remark}\n")
+    sys.stdout.write(text)
+
+
+def _make_private() -> str | None:
+    """Close the file behind stdout to other users; return a remark if they could read it.
+
+    A file that has content, or that only its group can read, may be in use by another account.
+    """
+    try:
+        status = os.fstat(sys.stdout.fileno())
+    except OSError:  # it is no file
+        return None
+    if not (stat.S_ISREG(status.st_mode) and status.st_mode & stat.S_IROTH):
+        return None
+    if not status.st_size:
+        with suppress(OSError):  # the file of another user
+            os.fchmod(sys.stdout.fileno(), 0o600)
+            return "only you can read the file (mode 600)"
+    return "warning: all users can read the file: restrict it with `chmod`"

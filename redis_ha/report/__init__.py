@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from redis_ha.errors import RedisHaError
 from redis_ha.places import WORKSPACE, ignore_in_git
+from redis_ha.state import write_private
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,18 +28,26 @@ def report_folder(suite: str, provider: str) -> Path:
     return REPORTS / f"{suite}-{provider}-{time}"
 
 
-def save_report(path: Path, data: Any) -> None:
+def _write(path: Path, text: str, *, is_private: bool) -> None:
+    """Write a file. It is private if it has key names, which may reveal users or tokens."""
+    if is_private:
+        write_private(path, text)
+    else:
+        path.write_text(text, encoding="utf-8")
+
+
+def save_report(path: Path, data: Any, *, is_private: bool = False) -> None:
     """Write a record, and create its folder if necessary."""
     path.parent.mkdir(parents=True, exist_ok=True)
     if path.is_relative_to(REPORTS):
         ignore_in_git(REPORTS, *OWN_FILES)
-    path.write_text(json.dumps(data, indent=2) + "\n", encoding="utf-8")
+    _write(path, json.dumps(data, indent=2) + "\n", is_private=is_private)
 
 
-def keep_report(suite: str, provider: str, data: Any) -> Path:
+def keep_report(suite: str, provider: str, data: Any, *, is_private: bool = False) -> Path:
     """Write a record to a new file below `reports/`; return its path."""
     path = report_folder(suite, provider).with_suffix(".json")
-    save_report(path, data)
+    save_report(path, data, is_private=is_private)
     return path
 
 
@@ -56,10 +65,12 @@ def report_texts(records: Sequence[DrillFile], folder: Path) -> dict[Path, str]:
 
 def write_report(records: Sequence[DrillFile], folder: Path) -> list[Path]:
     """Write the report of some drills; return its files. An error leaves no partial report."""
-    texts = report_texts(records, folder)
+    from redis_ha.report import memory
+
+    texts, has_key_names = report_texts(records, folder), bool(memory.newest_records(records))
     folder.mkdir(parents=True, exist_ok=True)
     for path, text in texts.items():
-        path.write_text(text, encoding="utf-8")
+        _write(path, text, is_private=has_key_names and path.suffix == ".html")
     return list(texts)
 
 
@@ -96,5 +107,5 @@ def write_memory_report(record: Path) -> Path:
     from redis_ha.report import html, memory
 
     page = record.with_suffix(".html")
-    page.write_text(html.render_memory(memory.read(record), record.parent), encoding="utf-8")
+    write_private(page, html.render_memory(memory.read(record), record.parent))
     return page

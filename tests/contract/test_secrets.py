@@ -3,6 +3,7 @@
 import re
 import shutil
 import stat
+import subprocess
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from redis_ha.optional.web.role import VERSIONS
 from redis_ha.templates import PROJECT
 from redis_ha.tool import locate
 from tests.contract.conftest import RunningEnvironment
-from tests.contract.inv import Inv
+from tests.contract.inv import COMMAND, Inv, environment
 
 CONSOLE_FILES = (
     {"local-development.json"} if shutil.which("node") and shutil.which("npm") else set()
@@ -31,6 +32,17 @@ def test_output_has_no_passwords(words: tuple[str, ...], inv: Inv) -> None:
     result = inv(*words)
     assert result.status == 0
     assert not [secret for secret in inv.secrets if secret in result.out + result.err]
+
+
+def test_files_with_key_names_are_private(inv: Inv, tmp_path: Path) -> None:
+    reports = PROJECT / "reports"
+    earlier = {*reports.glob("memory-*")}
+    with (output := tmp_path / "memory.json").open("w") as file:
+        output.chmod(0o644)
+        command = (*COMMAND, "memory", "--json", *inv.options)
+        subprocess.run(command, stdout=file, env=environment(), umask=0o022, check=True)
+    files = [output, *{*reports.glob("memory-*")} - earlier]
+    assert [stat.S_IMODE(file.stat().st_mode) for file in files] == [0o600] * 3
 
 
 def test_render_masks_passwords(inv: Inv) -> None:

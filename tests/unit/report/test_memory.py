@@ -49,6 +49,7 @@ def test_report_has_a_section_about_memory(tmp_path: Path) -> None:
     assert 'class="memory"' not in page.read_text(encoding="utf-8")
     record = write(tmp_path, "20260103T000000000")
     report.write_report([drill_file(tmp_path)], tmp_path)
+    assert page.stat().st_mode & 0o777 == 0o600
     text = page.read_text(encoding="utf-8")
     expected = (
         *("db 3 TYPO3 cache tags by entry", "maxmemory 128.0 MiB", "recommended 192.0 MiB"),
