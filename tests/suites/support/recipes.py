@@ -84,7 +84,7 @@ def configure(site: Path, nodes: LocalSet, ini: str = "", dotenv: str = "") -> N
     shutil.copytree(FILES / "recipes" / site.name, site, dirs_exist_ok=True)
     shutil.copy(FILES / "recipes/session.php", site / "public")
     (site / ".env").write_text(nodes.run("connect", "env").out + dotenv)
-    (site / "sessions.json").write_text(nodes.run("connect", "php-sessions").out)
+    (site / "sessions.json").write_text(nodes.run("connect", "php-sessions", "--site=a").out)
     (site / "site.ini").write_text(
         f'auto_prepend_file = "{nodes.environment.node("web1").path(HANDLER)}/prepend.php"\n'
         f'session.save_path = "{site}/sessions.json"\n'
