@@ -19,6 +19,7 @@ COMMITS = {
     "0.8.0": "d2b8be6bb08d041c1f15a6cf91b1467b52be69fa",
     "0.9.0": "cbc22b4a7bae32cedbe6907308a25d7c373d5619",
     "0.10.0": "53981d3879b55f8d93fb5a188e5ab8ddb65f3950",
+    "0.11.0": "f3d6f02d5cb6ee089cd546de45d63e8c4183d5a1",
 }
 """By the name that the changelog has, the oldest first."""
 FIRST, *_, LAST = COMMITS
