@@ -214,9 +214,6 @@ mark_pending() {
 	done
 }
 
-# The former name of mark_pending, for the scripts of additional roles
-announce() { mark_pending "$@"; }
-
 # reload_units - make systemd reload changed units, including any from an interrupted run
 reload_units() {
 	[ -n "$(pending daemon-reload)" ] || return 0

@@ -47,12 +47,6 @@ class TaskGroup(StrEnum):
     MACHINES = "machines"
     DEVELOPMENT = "development"
 
-    # Former names, for the tasks of external roles.
-    BRING_UP = ENVIRONMENT
-    LOOK = INSPECT
-    PROVE = TEST
-    MEND = RECOVER
-
 
 Body = Callable[..., object]
 Options = Mapping[str, str | Option]

@@ -19,8 +19,6 @@ from redis_ha import templates
 from redis_ha.errors import RedisHaError
 from redis_ha.roles.role import Role, Spec
 
-OLD_LAYERS = {"doctor": ("checkers/configuration",)}
-"""Former names of layers, which a REDIS_HA_ROLES folder may still use."""
 CORE = ("redis", "sentinel", "guard")
 OPTIONAL = ("commander", "proxy", "web", "typo3", "site", "monitor")
 COMMANDER, PROXY, WEB, TYPO3, SITE, MONITOR = OPTIONAL
@@ -119,15 +117,8 @@ def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
         return _built_in(f"redis_ha.optional.{role}.{MODULE_NAMES.get(layer, layer)}")
     if role in CORE:
         return _built_in(f"redis_ha.{layer}.{role}") if layer in ("roles", "provision") else None
-    if not folder:
-        return None
-    for folder_name in (layer, *OLD_LAYERS.get(layer, ())):
-        path = folder / folder_name / f"{role}.py"
-        if path.exists():
-            from redis_ha import compat  # only additional roles need it
-
-            compat.install()
-            return templates.load_extra_role(f"redis_ha.more.{layer}.{role}", path)
+    if folder and (path := folder / layer / f"{role}.py").exists():
+        return templates.load_extra_role(f"redis_ha.more.{layer}.{role}", path)
     return None
 
 

@@ -225,8 +225,6 @@ GUARD_LINE = re.compile(
     r"^\d+:G (?P<at>\d\d \w{3} \d{4} [\d:.]+) \* (?:\[(?P<name>[\w-]+)\] )?(?P<detail>.*)$"
 )
 """A log line of a guard. One about a change of master or about replaced data has a name."""
-FORMER_EVENT = re.compile(r"(keeps|removes|resumes|asks|steps|hands|leaves) ")
-"""Guards of earlier releases write no name. Their events begin with these words."""
 KINDS = {"master": "master", "slave": "replica", "sentinel": "Sentinel"}
 """Sentinel's words for servers, mapped to this tool's."""
 
@@ -322,13 +320,9 @@ def read_events(environment: Environment, lines: Iterable[Line]) -> Iterator[Sen
 def _guard_event(node: str, line: str) -> SentinelEvent | None:
     """Return the event in a log line of a guard, None if it has none."""
     match = GUARD_LINE.match(line)
-    if match is None:
+    if match is None or match["name"] is None:
         return None
-    detail = match["detail"]
-    former = FORMER_EVENT.match(detail)
-    name = match["name"] or (former[1] if former else None)
-    if name is None:
-        return None
+    name, detail = match["name"], match["detail"]
     at = datetime.strptime(match["at"], DATE).isoformat(timespec="milliseconds")
     return SentinelEvent(at, node, f"guard-{name}", detail, f"guard: {detail}")
 

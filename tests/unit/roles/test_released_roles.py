@@ -1,10 +1,9 @@
-"""Roles that follow the manual of a released commit work: each field and function has its effect.
+"""Roles that follow the manual of the last release work: each field and function has its effect.
 
 The nodes are folders in which the scripts run for real. Redis and supervisord are doubles.
 """
 
-import subprocess
-import sys
+import re
 from contextlib import closing
 from dataclasses import replace
 
@@ -28,12 +27,10 @@ from redis_ha.provision import apply, files, plan
 from redis_ha.provision.scripts import as_upload
 from redis_ha.templates import PROJECT
 from tests.contract.inv import run
+from tests.earlier_releases import LAST, read_file
 from tests.unit import builders
 
-FOLDERS = {
-    "board": PROJECT / "tests/released_roles/b455d34",
-    "mailer": PROJECT / "tests/released_roles/558b76e",
-}
+FOLDER = PROJECT / "tests/released_roles"
 SERVER = builders.redis_view("redis1", "master", server="Redis", version="8.0.0")
 HEALTHY = builders.snapshot([SERVER], [builders.sentinel_view("redis1", replicas=())])
 
@@ -53,9 +50,9 @@ def load(tmp_path, monkeypatch):
         return replace(folder, access=replace(folder.access, binaries=tmp_path / "bin"))
 
     def open_environment(role, old="", new=""):
-        monkeypatch.setenv("REDIS_HA_ROLES", str(FOLDERS[role]))
+        monkeypatch.setenv("REDIS_HA_ROLES", str(FOLDER))
         path = tmp_path / "site.toml"
-        path.write_text((FOLDERS[role] / f"{role}.toml").read_text().replace(old, new))
+        path.write_text((FOLDER / f"{role}.toml").read_text().replace(old, new))
         topology = inventory.load(str(path))
         built = builders.environment([*map(host, topology.nodes)], topology, tmp_path)
         built = built.with_secrets(secrets.load(tmp_path))
@@ -102,6 +99,7 @@ def test_up_runs_the_scripts_and_functions_of_a_role(load, task, tmp_path):
     }
     assert "web1:board: started" in (tmp_path / "bin/supervisorctl.log").read_text()
     assert "packing notices, check: False" in output
+    assert "the board has its login" in output
     assert "the board is on 127.0.0.21\n" in output
     assert "board.where       find the board\n" in output
 
@@ -266,14 +264,17 @@ def test_a_task_of_a_role_gets_the_environment(load, task):
     assert task("board.where", node="redis1")[0] == 2
 
 
-@pytest.mark.parametrize(("role", "name"), [("board", "board.notices"), ("mailer", "mailer.queue")])
-def test_a_new_process_runs_a_task_of_a_role(role, name):
-    result = run(name, "--count", "0", REDIS_HA_ROLES=str(FOLDERS[role]))
-    assert (result.status, result.out.split()[2:]) == (1, ["main", "0"])
+def test_a_new_process_runs_a_task_of_a_role():
+    result = run("mailer.queue", "--count", "0", REDIS_HA_ROLES=str(FOLDER))
+    assert (result.status, result.out) == (1, "main 0\n")
     assert result.error.endswith(" is empty")
 
 
-def test_former_names_exist_only_with_additional_roles():
-    code = "from redis_ha import roles; roles.registry(); import redis_ha.roles.trouble"
-    result = subprocess.run((sys.executable, "-c", code), capture_output=True, check=False)
-    assert b"No module named 'redis_ha.roles.trouble'" in result.stderr
+def test_these_roles_import_only_what_the_manual_lists():
+    manual = read_file(LAST, "docs/development/roles.md")
+    rows = dict(re.findall(r"^\| `(redis_ha\S+)` \|(.*)", manual, re.MULTILINE))
+    code = "".join(path.read_text() for path in FOLDER.rglob("*.py"))
+    imports = re.findall(r"^from (redis_ha\.\S+) import (.*)", code, re.MULTILINE)
+    names = [(module, name) for module, words in imports for name in words.split(", ")]
+    assert names
+    assert [pair for pair in names if f"`{pair[1]}`" not in rows.get(pair[0], "")] == []

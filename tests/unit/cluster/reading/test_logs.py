@@ -186,48 +186,11 @@ def test_every_event_has_a_text(event: str) -> None:
 
 
 def test_replaced_data_are_an_event(tmp_path: Path) -> None:
-    lines = ("is a replica", "keeps its data as /data/appendonlydir.replaced-1")
+    lines = ("running as a replica", "[keeps] saved the current data as /data/old")
     log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {line}") for line in lines]
     (event,) = logs.read_events(builders.folders(tmp_path), log)
     assert (event.sentinel, event.event) == ("redis1", "guard-keeps")
-    assert event.says == f"guard: {lines[1]}"
-
-
-GUARD_EVENTS = [
-    (
-        "hands",
-        "hands over to 10.0.0.2: Redis has ended",
-        "handed over to 10.0.0.2: Redis has exited",
-    ),
-    (
-        "leaves",
-        "leaves the failover to the Sentinels: too few Sentinels answer",
-        "leaving the failover to the Sentinels: too few Sentinels are reachable",
-    ),
-    ("keeps", "keeps its data as /data/old", "saved the current data as /data/old"),
-    ("removes", "removes /data/old", "deleted the replaced data at /data/old"),
-    ("resumes", "resumes as master", "resuming as master"),
-    ("asks", "asks for a failover: a:26379", "requesting a failover from Sentinel: a:26379"),
-    (
-        "steps",
-        "steps down: it copies a former master",
-        "stepping down: another server has newer data",
-    ),
-]
-"""The name of an event, its words before 0.7.0, and its words since."""
-
-
-@pytest.mark.parametrize(("name", "old", "new"), GUARD_EVENTS)
-def test_one_log_may_have_the_words_of_old_and_new_guards(
-    tmp_path: Path, name: str, old: str, new: str
-) -> None:
-    no_events = ("is a replica", "running as a replica", "retrying after an error: timed out")
-    lines = (old, f"[{name}] {old}", *no_events, f"[{name}] {new}")
-    log = [("redis1:guard", f"464:G 26 Nov 2026 01:02:03.004 * {line}") for line in lines]
-    events = logs.read_events(builders.folders(tmp_path), log)
-    assert [(event.event, event.detail, event.says) for event in events] == [
-        (f"guard-{name}", text, f"guard: {text}") for text in (old, old, new)
-    ]
+    assert event.says == "guard: saved the current data as /data/old"
 
 
 @pytest.mark.parametrize(
@@ -236,9 +199,8 @@ def test_one_log_may_have_the_words_of_old_and_new_guards(
         ("[hands] gives its role to 10.0.0.2", [("guard-hands", "gives its role to 10.0.0.2")]),
         ("[takes] takes over", [("guard-takes", "takes over")]),
         ("waits: it starts", []),
-        ("hands over to 10.0.0.2", [("guard-hands", "hands over to 10.0.0.2")]),
     ],
-    ids=["other words", "a new name", "no event", "earlier release"],
+    ids=["other words", "a new name", "no event"],
 )
 def test_the_name_of_a_guards_message_is_its_event(
     tmp_path: Path, message: str, expected: list[tuple[str, str]]

@@ -1,5 +1,5 @@
-from redis_ha.doctor.finding import Finding, Severity
 from redis_ha.doctor.settings import Settings
+from redis_ha.finding import Finding, Severity
 
 
 def queue(settings: Settings):

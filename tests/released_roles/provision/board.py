@@ -1,8 +1,4 @@
 from redis_ha import roles
-from redis_ha.nodes.group import each
-from redis_ha.providers import Tell
-from redis_ha.tool import located
-from redis_ha.wait import wait_until
 
 
 def title(environment):
@@ -10,16 +6,16 @@ def title(environment):
 
 
 def obstacle(environment):
-    return "no such title" if title(environment) == "Blocked" or not located("bash") else None
+    return "no such title" if title(environment) == "Blocked" else None
 
 
 def consent(environment):
     return "all notices are removed" if title(environment) == "Empty" else None
 
 
-def payloads(environment, nodes, tell: Tell, *, is_check):
-    tell(f"packing notices, check: {is_check}")
-    return each(nodes, lambda node: {"notices": f"for {node.name}".encode()})
+def payloads(environment, nodes, log, *, is_check):
+    log(f"packing notices, check: {is_check}")
+    return {node.name: {"notices": f"for {node.name}".encode()} for node in nodes}
 
 
 def facts(environment, node):
@@ -31,5 +27,8 @@ def variables(environment, node, held):
 
 
 def settle(environment, node):
-    wait_until(lambda: node.units.is_active("board"), what="the board runs", timeout_s=30)
     node.run("touch", node.path("/srv/board/settled"))
+
+
+def install_logins(run):
+    run.log("the board has its login")

@@ -1,4 +1,4 @@
-"""A mailer with its queue in Redis. It has what the manual added or renamed after b455d34."""
+"""A mailer with its queue in Redis."""
 
 from typing import Annotated
 

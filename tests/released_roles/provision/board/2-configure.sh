@@ -7,7 +7,7 @@ set -euo pipefail
 
 parse_role "$@"
 if ! cmp -s "$PAYLOAD/notices" "$ROOT/srv/board/notices" && due notices; then
-	announce restart "${PROCESSES[0]}"
+	mark_pending restart "${PROCESSES[0]}"
 	cp "$PAYLOAD/notices" "$ROOT/srv/board/notices"
 	report notices changed
 fi

@@ -1,12 +1,11 @@
-from redis_ha.cluster.processes import ProcessHealth
+from redis_ha.cluster.judging.processes import ProcessHealth
 from redis_ha.cluster.state import Snapshot
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.text import endpoint
 
 
 def detail(environment: Environment, node: Node) -> str:
-    return endpoint(node.address, node.processes.named("mailer").port)
+    return f"{node.address}:{node.processes.named('mailer').port}"
 
 
 def tell(environment: Environment, node: Node, snapshot: Snapshot) -> ProcessHealth:

@@ -1,6 +1,5 @@
-from redis_ha.checkers.configuration import Severity
-from redis_ha.checkers.configuration.finding import Finding
-from redis_ha.checkers.configuration.settings import Settings
+from redis_ha.doctor.settings import Settings
+from redis_ha.finding import Finding, Severity
 
 
 def readers(settings: Settings):

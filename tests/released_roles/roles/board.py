@@ -3,11 +3,10 @@
 from typing import Annotated
 
 from redis_ha.roles.file import File, Then, unit
-from redis_ha.roles.process import Process, Program
+from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role
-from redis_ha.roles.trouble import Trouble
 from redis_ha.tool import Tool
-from redis_ha.values import Port, TextForm, table
+from redis_ha.values import Port, TextPattern, table
 
 
 @table
@@ -16,7 +15,7 @@ class Board:
 
     port: Port = 8098
     """Where it listens."""
-    title: Annotated[str, TextForm(r"^[A-Z][a-z]+$", "a capitalised word")] = "Board"
+    title: Annotated[str, TextPattern(r"^[A-Z][a-z]+$", "a capitalised word")] = "Board"
     """Its heading."""
 
 
@@ -31,7 +30,7 @@ def processes(spec, topology):
         port_key="board.port",
         config="/srv/board/board.conf",
         program=Program((*serve, "--directory", "{root}/srv/board"), ready_s=0),
-        troubles=(Trouble(said=r"stale (?P<file>\S+)", mend="`{rm} {file}` on {node}"),),
+        troubles=(StartProblem(pattern=r"stale (?P<file>\S+)", fix="`rm {file}` on {node}"),),
     )
     yield Process("board", "board-filter", ("board-filter.service",), only_machines=True)
 
