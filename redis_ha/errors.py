@@ -99,6 +99,10 @@ class InvalidValues(InventoryError):
         return "\n".join(printable(str(diagnosis)) for diagnosis in self.diagnoses)
 
 
+class UnreadableRecord(RedisHaError):
+    """A stored record exists, but cannot be read. So the checks that need it are impossible."""
+
+
 class ProviderError(RedisHaError):
     """The provider cannot do this, for example without a Docker engine or with a port in use."""
 

@@ -7,7 +7,7 @@ from random import Random
 from typing import Any
 
 from redis_ha.inventory import Inventory, NodeSpec
-from redis_ha.inventory.load import applied_text
+from redis_ha.inventory.applied import as_text
 from tests.unit.inventory import toml
 
 NAMES = ("redis1", "redis2", "redis3", "cache1", "cache2")
@@ -141,8 +141,8 @@ def consistent(inventory: Inventory) -> Inventory:
 
 def inventory_text(inventory: Inventory, **tables: dict[str, Any]) -> str:
     """Return an inventory as TOML, with more tables."""
-    parts = json.loads(applied_text(inventory))
-    del parts["name"]
+    parts = json.loads(as_text(inventory))
+    del parts["name"], parts["format"]
     return toml.document({**_without_none(parts), **tables})
 
 

@@ -4,8 +4,8 @@
 earlier releases. Everything in it must remain; additions are fine. Write it again only for a
 release.
 
-"names for roles" has what the console's modules used in these releases, the imports that the manual
-lists, and the attributes of the objects that roles receive and return. Add to it by hand.
+"names for roles" has the imports that the manual lists, and the attributes of the objects that
+roles receive and return. Add to it by hand.
 """
 
 import json
@@ -17,7 +17,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from redis_ha import compat, errors, secrets
+from redis_ha import errors, migrations, secrets
 from redis_ha.cli import namespace, program
 from redis_ha.drill.evidence import EVIDENCE
 from redis_ha.drill.record import DRILL
@@ -38,7 +38,8 @@ CHECKOUT = Path(__file__).resolve().parents[1]
 VARIABLE = re.compile(r"\b(?:REDIS_HA|INVOKE)_[A-Z_]+\b")
 INTERNAL = {"REDIS_HA_MACHINES", "REDIS_HA_ROOT_CMD", "REDIS_HA_SESSIONS"}
 """Variables between programs of this project, which users do not set."""
-CAPABILITY = re.compile(r'Hook\b[^"\n]*\(\s*"(\w+)", "(\w+)"')
+CAPABILITY = re.compile(r'Hook\b[^"\n]*\(\s*"(cli|doctor|provision|services)", "(\w+)"')
+"""The hooks of other layers are only for the built-in services."""
 
 
 def interface() -> dict[str, Any]:
@@ -50,7 +51,7 @@ def interface() -> dict[str, Any]:
         },
         "faults": sorted(FAULTS),
         "providers": sorted(PROVIDERS),
-        "inventory keys": sorted(paths(schema())),
+        "inventory keys": sorted(paths(schema()) | retired_keys()),
         "reserved names": sorted(RESERVED),
         "documented records": documented_records(),
         "memory record": sorted(paths(MEMORY.json_schema())),
@@ -80,6 +81,14 @@ def tasks() -> Iterator[tuple[str, dict[str, Any]]]:
             for flag in task.flags
         }
         yield name, {"options": options, "words": [flag.name for flag in task.words]}
+
+
+def retired_keys() -> set[str]:
+    """Return the released keys that inventories may still have, because a migration drops them."""
+    released = json.loads(FILE.read_text("utf-8"))["inventory keys"]
+    pairs = (key.split(".") for key in released if key.count(".") == 1)
+    migrated = migrations.INVENTORY.migrated
+    return {f"{table}.{key}" for table, key in pairs if not migrated({table: {key: 1}})[table]}
 
 
 def paths(whole: dict[str, Any]) -> set[str]:
@@ -115,7 +124,6 @@ def documented_records() -> dict[str, list[str]]:
 
 def role_can_use(module: str, name: str) -> bool:
     """Return whether a module has a name, or an attribute of a class such as `Node.address`."""
-    compat.install()
     owner = import_module(f"redis_ha.{module}")
     kind, _, attribute = name.rpartition(".")
     owner = getattr(owner, kind, None) if kind else owner

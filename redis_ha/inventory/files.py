@@ -11,7 +11,7 @@ from typing import Annotated, Any
 
 from pydantic import Field
 
-from redis_ha import input_files
+from redis_ha import input_files, migrations
 from redis_ha.errors import InventoryError
 from redis_ha.places import PROJECT, WORKSPACE
 from redis_ha.text import MAX_ERRORS, Loc, Problem, did_you_mean
@@ -214,6 +214,7 @@ def _read_source(path: Path) -> Source:
     try:
         data, syntax_errors = parse_document(input_files.read_text(path, input_files.INVENTORY))
         errors = [f"not valid TOML: {error}" for error in syntax_errors]
+        data = migrations.INVENTORY.migrated(data)
         return Source(path, _lower_directives(data), (*errors, *_duplicate_directives(data)))
     except input_files.Unreadable as error:
         if not error.is_missing:

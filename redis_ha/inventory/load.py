@@ -1,9 +1,9 @@
-"""Loads an inventory, checks it and reports its errors at once; converts its main parts to JSON."""
+"""Loads an inventory, checks it and reports its errors at once."""
 
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, fields
 from functools import cache, partial
 from pathlib import Path
 from types import MappingProxyType
@@ -12,6 +12,7 @@ from typing import Annotated, Any
 from pydantic import Field, TypeAdapter, ValidationError
 
 from redis_ha.errors import InvalidValues
+from redis_ha.inventory import applied
 from redis_ha.inventory.access import ApplicationUser
 from redis_ha.inventory.files import (
     INHERITANCE_HEADER,
@@ -27,8 +28,7 @@ from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
 from redis_ha.inventory.site import SiteLogin
-from redis_ha.roles.redis import Redis
-from redis_ha.roles.sentinel import SENTINEL_KEYS, Sentinel
+from redis_ha.roles.sentinel import SENTINEL_KEYS
 from redis_ha.text import (
     MAX_ERRORS,
     REQUIRED,
@@ -93,7 +93,7 @@ def _validate(plain: Any, kind: Any) -> Any:
 
 def _keys_beside(table: Any, loc: Loc) -> list[str]:
     """Return the allowed keys of a table, or of one in its list at this place."""
-    return sorted({item.name for item in fields(LISTS.get(loc[:-2], table))} - WITHOUT_EFFECT)
+    return sorted(item.name for item in fields(LISTS.get(loc[:-2], table)))
 
 
 def _key_hint(loc: Loc, allowed: list[str]) -> str:
@@ -129,8 +129,6 @@ PASSWORDS_REQUIRED = (
     "passwords are required, and are generated unless you set REDIS_HA_REDIS_PASSWORD and "
     "REDIS_HA_SENTINEL_PASSWORD"
 )
-WITHOUT_EFFECT = {"restart_grace_s", "check_port", "drain_ms"}
-"""Released keys that an inventory may still have. No message offers them."""
 LISTS: Mapping[Loc, Any] = {("access", "users"): ApplicationUser, ("site", "logins"): SiteLogin}
 """The classes of tables in lists, by the place of the list."""
 
@@ -313,26 +311,9 @@ def _unknown_tables(data: Document) -> list[Problem]:
     ]
 
 
-PARTS: dict[str, Any] = {"nodes": tuple[NodeSpec, ...], "redis": Redis, "sentinel": Sentinel}
-
-
-def applied_text(topology: Inventory) -> str:
-    """Return nodes, Redis and Sentinel of an inventory as JSON."""
-    values = {name: getattr(topology, name) for name in PARTS}
-    parts = {
-        name: TypeAdapter(kind).dump_python(values[name], mode="json")
-        for name, kind in PARTS.items()
-    }
-    return json.dumps({"name": topology.name, **parts}, indent=2) + "\n"
+applied_text = applied.as_text
 
 
 def restore_inventory(topology: Inventory, text: str) -> Inventory | None:
-    """Return an inventory with the parts in the text of `applied_text`; None if it is invalid."""
-    try:
-        parts = json.loads(text)
-        nodes, *tables = (
-            TypeAdapter(kind).validate_json(json.dumps(parts[name])) for name, kind in PARTS.items()
-        )
-    except (KeyError, TypeError, ValueError, ValidationError):  # damaged or of another version
-        return None
-    return replace(topology.with_tables(*tables), nodes=nodes)
+    """Return an inventory with the parts in the text of `applied_text`; None if it is empty."""
+    return applied.parse(topology, text) if text else None

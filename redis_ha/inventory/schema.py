@@ -27,8 +27,8 @@ HEADS = {"inheritance": InheritanceHeader, "top level": TopLevel}
 """The classes with the keys at the top of the file."""
 NUMBER_OR_ADDRESS = ("host", "address")
 """A node needs one of these keys."""
-UNLISTED = ("redis.restart_grace_s", "proxy.check_port", "proxy.drain_ms", "access.users.database")
-"""Keys that the manual omits: they have no effect, or are refused with an explanation."""
+UNLISTED = ("access.users.database",)
+"""Keys that the manual omits: they are refused with an explanation."""
 
 
 def schema() -> Schema:

@@ -12,7 +12,7 @@ from typing import Any, Self
 
 from pydantic import TypeAdapter
 
-from redis_ha import roles, secrets, state
+from redis_ha import migrations, roles, secrets, state
 from redis_ha.backup import scheduled
 from redis_ha.cluster.judging.existing import ExistingNode, ExistingProvider, ServerSpec
 from redis_ha.concurrency import run_each
@@ -71,7 +71,7 @@ class Credentials:
     Args:
         addresses: the nodes' addresses, by name.
         logins: for Redis by user, and for `sentinel`. A server accepts one of each list.
-        proxies: the addresses of the nodes with a proxy, by name; None up to 0.10.0.
+        proxies: the addresses of the nodes with a proxy, by name; None if they are unknown.
         node: None for services that were installed by hand.
     """
 
@@ -86,7 +86,7 @@ class Credentials:
     adopted: Adopted
     backup: Backup
     monitor: Monitor
-    proxies: dict[str, str] | None = None
+    proxies: dict[str, str] | None
     node: MonitorNode | None = None
 
     @classmethod
@@ -121,15 +121,24 @@ class Credentials:
 
     def write(self, path: Path) -> None:
         """Write the file."""
-        state.write_private(path, self.as_json(indent=2) + "\n")
+        state.write_private(path, self.as_json() + "\n")
 
-    def as_json(self, indent: int | None = None, **excluded: Any) -> str:
-        """Return the content. It omits unused keys, which earlier releases do not know."""
+    def as_json(self) -> str:
+        """Return the content of the file. The monitor's unit says where it listens."""
+        document = _FILE.dump_python(self, mode="json", exclude={"monitor": {"port", "listen"}})
+        return json.dumps(migrations.CREDENTIALS.numbered(document), indent=2, ensure_ascii=False)
+
+    def hashes(self) -> set[str]:
+        """Return the hashes of the passwords and of the rest. They must not change by an update."""
         unset = (key for key in ("notify", "heartbeat") if not getattr(self.monitor, key))
-        excluded["monitor"] = {*unset, "port", "listen"}
-        if not self.node:
-            excluded["node"] = True
-        return _FILE.dump_json(self, indent=indent, exclude=excluded).decode()
+        excluded: Any = dict.fromkeys(("logins", "proxies", "node"), True) | {
+            "monitor": {*unset, "port", "listen"},
+            "sentinel": {"handover"},  # state folders may assume other values
+        }
+        rest = migrations.as_first_hashed(_FILE.dump_json(self, exclude=excluded).decode())
+        proxies = json.dumps(sorted(self.proxies or ()))
+        passwords = (first.password for first, *_ in self.logins.values())
+        return {*map(hashed, (rest, proxies, *passwords))}
 
     def open(self, user: str) -> "WatchedSet":
         """Return the set as `monitor` or `backup` reaches it."""
@@ -165,10 +174,11 @@ def read(path: Path) -> Credentials:
     try:
         if path.stat().st_mode & 0o077:
             raise RedisHaError(f"{path}: other users can read this file", fix=f"`chmod 600 {path}`")
-        return _with_node_ca(_FILE.validate_json(path.read_bytes()))
+        document = migrations.CREDENTIALS.parse(path.read_bytes())
+        return _with_node_ca(_FILE.validate_json(json.dumps(document)))
     except OSError as error:
         raise RedisHaError(f"{error.filename or path}: {error.strerror}") from None
-    except ValueError:  # its text would show passwords
+    except migrations.UNREADABLE:  # its text would show passwords
         problem = f"{path}: not a valid credentials file for this version"
         raise RedisHaError(problem, fix=f"create one with {WRITE}") from None
 
@@ -226,7 +236,7 @@ def issued(environment: Environment) -> set[str]:
 
 def record_issued(environment: Environment) -> list[str]:
     """Record the current credentials as issued; return the nodes where that failed."""
-    return _record(environment, _present_hashes(environment))
+    return _record(environment, of_nodes(environment).hashes())
 
 
 def forget_issued(environment: Environment) -> None:
@@ -256,7 +266,7 @@ def assume_issued(environment: Environment) -> None:
 def are_outdated(environment: Environment) -> bool:
     """Return True if credentials were issued, and new ones would be different."""
     hashes = issued(environment)
-    return bool(hashes) and not hashes <= _present_hashes(environment)
+    return bool(hashes) and not hashes <= of_nodes(environment).hashes()
 
 
 def report_outdated(environment: Environment, log: Log) -> None:
@@ -267,17 +277,6 @@ def report_outdated(environment: Environment, log: Log) -> None:
         log(f"{SERVICES} need new credentials; if you have removed them all, run {FORGET}")
     else:
         log(f"the monitor and scheduled backups need new credentials: {WRITE} writes them")
-
-
-def _present_hashes(environment: Environment) -> set[str]:
-    """Return the hashes of the services' current passwords, and of the rest of their file."""
-    present = of_nodes(environment)
-    # State folders may assume other values for the hand-over.
-    rest = present.as_json(logins=True, proxies=True, sentinel={"handover"})
-    # With a hash of their own, the proxies do not outdate the files of earlier releases.
-    proxies = json.dumps(sorted(present.proxies or ()))
-    passwords = (first.password for first, *_ in present.logins.values())
-    return {*map(hashed, (rest, proxies, *passwords))}
 
 
 def _logins(environment: Environment, role: str, user: str) -> tuple[Account, ...]:

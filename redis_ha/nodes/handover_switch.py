@@ -4,14 +4,14 @@ An existing environment keeps its guards' setting, and a new one gets the hand-o
 change nodes query them once. Other commands use the inventory last applied from the state folder.
 """
 
-import json
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
 from redis_ha import secrets, state
 from redis_ha.concurrency import run_each
-from redis_ha.inventory import Inventory
+from redis_ha.errors import UnreadableRecord
+from redis_ha.inventory import Inventory, applied
 from redis_ha.nodes import Node, identity
 from redis_ha.roles import guard
 from redis_ha.roles.adopted import is_own
@@ -37,7 +37,7 @@ def assume(topology: Inventory, folder: Path) -> Inventory:
         return topology
     is_new = is_own(topology) and not (folder / secrets.FILE).exists()
     return with_value(
-        topology, is_on=_applied(folder, default=is_new or _is_chosen(topology, folder))
+        topology, is_on=_applied(topology, folder, default=is_new or _is_chosen(topology, folder))
     )
 
 
@@ -49,7 +49,7 @@ def read(topology: Inventory, folder: Path, redis_nodes: Iterable[Node]) -> bool
         return any(map(is_configured, guards))
     if any(node.has_servers for node in nodes):
         return _is_chosen(topology, folder)
-    return _applied(folder, default=is_own(topology))
+    return _applied(topology, folder, default=is_own(topology))
 
 
 def remember(topology: Inventory, folder: Path) -> None:
@@ -67,8 +67,9 @@ def _is_chosen(topology: Inventory, folder: Path) -> bool:
     return is_own(topology) and (folder / CHOSEN).exists() and not (folder / state.APPLIED).exists()
 
 
-def _applied(folder: Path, *, default: bool) -> bool:
+def _applied(topology: Inventory, folder: Path, *, default: bool) -> bool:
     try:
-        return bool(json.loads((folder / state.APPLIED).read_bytes())["sentinel"].get("handover"))
-    except (OSError, ValueError, KeyError):
+        last = applied.read(topology, folder)
+    except UnreadableRecord:  # `status` still has to work; a change stops at that record
         return default
+    return bool(last.sentinel.handover) if last else default

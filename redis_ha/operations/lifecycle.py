@@ -95,7 +95,7 @@ class UpResult:
 @contextmanager
 def _reporting_changes(run: ScriptRun) -> Iterator[None]:
     """On an error, report what has changed in an existing set and what is still running."""
-    is_installed = bool(records.applied_here(run.environment))
+    is_installed = (run.environment.folder / state.APPLIED).exists()
     try:
         yield
     except RedisHaError as error:

@@ -8,9 +8,9 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Self
 
-from pydantic import BaseModel, TypeAdapter, ValidationError
+from pydantic import BaseModel, TypeAdapter
 
-from redis_ha import __version__, input_files, state
+from redis_ha import __version__, input_files, migrations, state
 from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError
@@ -51,14 +51,16 @@ class SavedPlan(BaseModel):
             RedisHaError: the file is not a valid plan.
         """
         try:
-            return cls.model_validate(json.loads(input_files.read_text(path, input_files.PLAN)))
-        except (ValidationError, ValueError, RecursionError):
+            text = input_files.read_text(path, input_files.PLAN)
+            return cls.model_validate(migrations.PLAN.parse(text))
+        except migrations.UNREADABLE:
             raise RedisHaError(f"{path} is not a complete plan; {SAVE} writes one") from None
 
     def write(self, path: Path) -> None:
         """Write the plan to a file."""
         path.parent.mkdir(parents=True, exist_ok=True)
-        state.write_private(path, f"{self.model_dump_json(indent=2)}\n")
+        document = migrations.PLAN.numbered(self.model_dump())
+        state.write_private(path, f"{json.dumps(document, indent=2, ensure_ascii=False)}\n")
 
     def require_same(self, present: "SavedPlan") -> None:
         """Check that a new plan equals this one.

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import TypeAdapter
 
-from redis_ha import encryption, input_files, journal, secrets, state
+from redis_ha import encryption, input_files, journal, migrations, secrets, state
 from redis_ha.errors import NotApplicable, RedisHaError
 from redis_ha.nodes import identity
 from redis_ha.nodes.environment import Environment
@@ -47,7 +47,7 @@ def export(environment: Environment, target: Path, recipient: str) -> list[str]:
     }
     with tempfile.TemporaryDirectory(prefix="redis-ha-") as folder:
         plain = Path(folder, "state.json")
-        state.write_private(plain, json.dumps(record))
+        state.write_private(plain, json.dumps(migrations.EXPORT.numbered(record)))
         state.prepare_secret(target)
         encryption.encrypt(plain, target, recipient)
     return sorted(files)
@@ -111,10 +111,12 @@ def _read(folder: Path) -> Iterator[tuple[str, str]]:
 
 def _parse(source: Path, text: str) -> dict[str, Any]:
     try:
-        record: dict[str, Any] = json.loads(text)
+        record = migrations.EXPORT.parse(text)
         files = _FILES.validate_python(record["files"])
         is_valid = secrets.FILE in files and all(map(_is_inside, files))
-    except (ValueError, KeyError, TypeError, ValidationError):
+    except migrations.NewerFormat as error:
+        raise RedisHaError(f"{source} {migrations.cause(error)}", fix="update this one") from None
+    except migrations.UNREADABLE:
         is_valid = False
     if not is_valid or not {"inventory", "provider"} <= record.keys():
         raise RedisHaError(f"{source} was not created by `{CMD} secrets.export`")

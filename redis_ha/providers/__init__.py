@@ -9,7 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from redis_ha import inventory, proc, state
+from redis_ha import inventory, migrations, proc, state
 from redis_ha.errors import CheckFailed, ProviderError
 from redis_ha.places import CMD
 from redis_ha.providers import docker_engine
@@ -269,10 +269,10 @@ def with_applied_roles(
         folder: the state folder of the environment.
     """
     try:
-        applied = json.loads((folder / state.APPLIED).read_text(encoding="utf-8"))["nodes"]
-    except (OSError, ValueError, KeyError):  # no inventory was applied, or an old version did it
+        applied = migrations.INVENTORY.parse((folder / state.APPLIED).read_bytes())["nodes"]
+        hosts = [spec["host"] for spec in applied if "redis" not in spec["roles"]]
+    except (OSError, *migrations.UNREADABLE):  # then each node may have current data
         return tuple(nodes)
-    hosts = (spec["host"] for spec in applied if "redis" not in spec["roles"])
     others = {str(network.network_address + host) for host in hosts}
     return tuple(
         replace(node, has_redis=False) if node.address in others else node for node in nodes

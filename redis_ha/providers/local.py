@@ -25,7 +25,7 @@ from redis_ha import inventory, proc, state
 from redis_ha import version as version_module
 from redis_ha.errors import CommandFailed, ProviderError
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.load import restore_inventory
+from redis_ha.inventory.applied import read as read_applied
 from redis_ha.inventory.networks import Local
 from redis_ha.places import CMD, ROOT_CMD
 from redis_ha.providers import (
@@ -479,9 +479,7 @@ class LocalProvider(Provider):
 
     def _applied_processes(self, spec: inventory.NodeSpec) -> list[Process]:
         """Return the processes that the last `up` has given the node at this address."""
-        record = self._folder / state.APPLIED
-        text = record.read_text(encoding="utf-8") if record.exists() else ""
-        if not (applied := restore_inventory(self._topology, text)):
+        if not (applied := read_applied(self._topology, self._folder)):
             return []
         specs = (old for old in applied.nodes if old.host == spec.host)
         return [process for old in specs for process in applied.processes(old)]

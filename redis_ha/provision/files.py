@@ -7,12 +7,11 @@ from functools import cache, cached_property
 from hashlib import sha1
 from typing import Any
 
-from redis_ha import roles
+from redis_ha import migrations, roles
 from redis_ha.cluster.reading import acl_rules, config_damage, config_file, own_master
 from redis_ha.errors import NotApplicable
-from redis_ha.inventory import Inventory, NodeSpec
+from redis_ha.inventory import Inventory, NodeSpec, applied
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.load import restore_inventory
 from redis_ha.inventory.model import tables
 from redis_ha.inventory.networks import placeholder_address
 from redis_ha.nodes import Node, read_from_all, unit_files
@@ -341,11 +340,14 @@ def _with_former_names(environment: Environment, node: Node, file: NodeFile) -> 
 def own_servers(environment: Environment, node: Node) -> own_master.OwnServers:
     """Return the name, addresses and ports by which a node's Sentinels may know our servers."""
     topology, path = environment.topology, node.path(INVENTORY)
-    applied = restore_inventory(topology, node.read(path)[path] or "") or topology
+    try:
+        last = applied.restore(topology, migrations.RECORD.parse(node.read(path)[path] or ""))
+    except migrations.UNREADABLE:  # its files have the port too
+        last = topology
     return own_master.OwnServers(
         topology.sentinel.master_name,
         {redis.address for redis in environment.whole.redis_nodes},
-        {str(topology.redis.port), str(applied.redis.port), *_configured_ports(node)},
+        {str(topology.redis.port), str(last.redis.port), *_configured_ports(node)},
     )
 
 

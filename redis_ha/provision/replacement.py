@@ -28,7 +28,6 @@ from redis_ha.errors import (
 )
 from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.load import restore_inventory
 from redis_ha.nodes import Node, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -82,8 +81,9 @@ def require_known_machines(environment: Environment, confirm: Confirm) -> None:
     Raises:
         NotApplicable: one of them still responds; nothing was changed.
         ConfirmationNeeded: it was not confirmed; nothing was changed.
+        UnreadableRecord: it is unknown which machines hold the data.
     """
-    applied = restore_inventory(environment.topology, records.applied_here(environment))
+    applied = records.applied_here(environment)
     if not applied or not isinstance(environment.provider, ExistingMachines):
         return
     old = [*map(records.place, applied.redis_nodes)]
@@ -140,7 +140,7 @@ def previous_set(environment: Environment) -> Iterator[PreviousSet | None]:
 
 def _applied(environment: Environment) -> Inventory:
     if change_of(environment.provider).renamed:  # their records are still under the old names
-        return records.restored_here(environment) or environment.topology
+        return records.applied_here(environment) or environment.topology
     running = environment.provider.running()
     absent = [n.name for n in environment.nodes.values() if n.is_machine and n.name not in running]
     return _recorded(environment.without(absent))

@@ -143,13 +143,11 @@ class Redis:
     appendfsync: Annotated[Literal["everysec", "always"] | None, Setting("appendfsync")] = None
     """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
     key it is `everysec`; an adopted server keeps its own."""
-    restart_grace_s: Natural = 600
-    """Has no effect: the guards compare the data, however long a node was down."""
     purposes: Annotated[tuple[Purpose, ...], *Unique] = ()
     """Names for groups of keys in the table of `./inv memory`, such as `pages = 3/*`."""
     directives: Directives = Field(default_factory=dict)
     """More directives for redis.conf, such as `maxclients = 20000`."""
-    # It stays out of the records: earlier releases would reject them, and the machines show it.
+    # It is not stored: the machines show it.
     product: Literal["redis", "valkey"] | None = Field(default=None, exclude=True)
     """The server that `up` installs on new machines. Without the key it is Redis, unless an
     Enterprise Linux has only Valkey. Local nodes ignore it."""

@@ -499,15 +499,6 @@ def test_a_long_outage_stalls_a_quiet_site_once(
     time_limit(second_s, 2.0)
 
 
-@pytest.mark.parametrize("release", in_turn("0.8.0"))
-def test_new_settings_work_with_the_previous_extension(
-    site: Path, start: Start, tmp_path: Path, release: str
-) -> None:
-    settings = printed_by("HEAD", start(), tmp_path)
-    with pool(earlier_release(site, tmp_path, release), printed=settings) as web:
-        assert web.member().session()[0] == "visitor"
-
-
 def test_large_entries_are_read_back_and_the_master_stays(site: Path, redis_set: RedisSet) -> None:
     with pool(site, {"servers": redis_set.settings}) as web:
         member = web.member()

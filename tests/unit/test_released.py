@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from redis_ha import compat
 from redis_ha.report import compare
 from tests import released
 
@@ -47,16 +46,8 @@ def test_removed_or_changed_interface_is_reported() -> None:
 
 
 def test_a_name_that_roles_cannot_use_is_reported() -> None:
-    assert not released.role_can_use("services.running", "Tolled")
+    assert not released.role_can_use("cluster.state", "Snapshots")
     assert not released.role_can_use("nodes", "Node.adress")
-
-
-@pytest.mark.parametrize("module", sorted({*compat.MOVED, *compat.RENAMED}))
-def test_former_names_lead_to_present_ones(module: str) -> None:
-    assert released.role_can_use(module, "__name__")
-    for former, present in compat.RENAMED.get(module, {}).items():
-        kind, dot, _ = former.rpartition(".")
-        assert callable(present) or released.role_can_use(module, f"{kind}{dot}{present}")
 
 
 def test_a_record_of_the_first_release_is_read_and_judged_alike() -> None:

@@ -117,7 +117,7 @@ def variables(environment: Environment, node: Node, files: hooks.Facts) -> Mappi
         "environment": own.name,
         "hours": own.monitor.backup_hours,
         "credentials": node.path(CREDENTIALS),
-        "content": own.as_json(indent=2),
+        "content": own.as_json(),
     }
 
 

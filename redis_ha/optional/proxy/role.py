@@ -70,8 +70,6 @@ class Proxy:
     can try to log in, without TLS."""
     status_port: Port = 8404
     """The port on which it reports its state as JSON."""
-    check_port: Port = 18410
-    """Has no effect."""
     max_connections: Annotated[int, Field(ge=10, le=100_000)] = 1000
     """The maximum number of client connections, including those that wait for a master."""
     idle_timeout_s: Annotated[int, Field(ge=10, le=7 * 24 * 3600)] | None = None
@@ -80,8 +78,6 @@ class Proxy:
     confirm_writes: bool = True
     """Whether the reply to a write waits until `redis.min_replicas_to_write` replicas have it.
     Without that, writes are faster, and a failover can lose some. Turn it off only for caches."""
-    drain_ms: Annotated[int, Field(ge=0, le=2000)] = 250
-    """Has no effect."""
     php_sessions: bool = False
     """Installs redis-ha's session handler beside each proxy, for your own PHP sites."""
 

@@ -9,25 +9,27 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from redis_ha import state
+from redis_ha import migrations, state
 from redis_ha.cluster.reading.config_file import Key, Values
 from redis_ha.concurrency import for_any, for_each
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import RedisHaError, UnreadableRecord
 from redis_ha.inventory import Inventory, NodeSpec
+from redis_ha.inventory.applied import CHECK_FIRST, as_text
+from redis_ha.inventory.applied import read as read_applied
 from redis_ha.inventory.files import NODES
-from redis_ha.inventory.load import applied_text
-from redis_ha.nodes import Node, audit, read_from_all, write_file
+from redis_ha.nodes import Node, audit, write_file
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.identity import INVENTORY
+from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
-from redis_ha.provision import edited_templates, guard
+from redis_ha.provision import edited_templates
 from redis_ha.provision.files import NodeFile
+from redis_ha.provision.records import unrecorded
 from redis_ha.provision.records.diff import differences, protected
 from redis_ha.provision.records.files import ACCESS, ACCESS_FILE, Record, Records, parse, render
 from redis_ha.provision.records.files import place as place
 from redis_ha.provision.records.keys import Tables, tables_of
-from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.text import printable
@@ -50,16 +52,13 @@ def servers(topology: Inventory) -> dict[str, NodeSpec]:
     }
 
 
-def applied_here(environment: Environment) -> str:
-    """Return the text of the inventory last applied from this state folder; empty if none was."""
-    file = environment.folder / state.APPLIED
-    return file.read_text(encoding="utf-8") if file.exists() else ""
+def applied_here(environment: Environment) -> Inventory | None:
+    """Return the inventory last applied from this state folder, None if none was.
 
-
-def restored_here(environment: Environment) -> Inventory | None:
-    """Return the inventory last applied from this state folder, or None."""
-    records = parse({INVENTORY: applied_here(environment), ACCESS_FILE: None})
-    return records.applied.restored(environment.topology)
+    Raises:
+        UnreadableRecord: its file is damaged, or of a newer release.
+    """
+    return read_applied(environment.topology, environment.folder)
 
 
 def _is_shared(environment: Environment) -> bool:
@@ -69,26 +68,28 @@ def _is_shared(environment: Environment) -> bool:
 def read(environment: Environment) -> Records:
     """Return the newest records on the nodes that respond.
 
-    A machine that returns to the inventory has outdated records. Earlier releases do not number
-    theirs, so an unnumbered file wins if most nodes have it.
+    A machine that returns to the inventory has outdated records. A record without an operator has
+    no number either, so it wins if most nodes have it.
+
+    Raises:
+        UnreadableRecord: most of these records are damaged, or one is of a newer release.
     """
     texts = for_any(
         environment.server_nodes, partial(_read_files, is_shared=_is_shared(environment))
     )
-    names = (node.name for node in environment.redis_nodes if node.name in texts)
-    found = [_parse(environment, texts[name]) for name in names]
-    found = [records for records in found if records != Records()]
+    found = _parse_all(environment, texts)
 
     def rank(records: Records) -> tuple[bool, int, int, bool]:
         version = records.number, records.applied.without_access
         copies = sum((other.number, other.applied.without_access) == version for other in found)
-        is_earlier = not records.number and NODES in records.applied.inventory
+        is_earlier = migrations.OPERATOR in records.unrecorded
         is_own = records.applied.operator == operator(environment)
         return is_earlier and 2 * copies > len(found), records.number, copies, is_own
 
     newest = max(found, key=rank, default=Records())
     number = max((records.number for records in found), default=0)
-    return _with_history(environment, replace(newest, number=number, texts=texts))
+    newest = replace(newest, number=number, texts=texts)
+    return unrecorded.with_history(environment, newest) if _is_shared(environment) else newest
 
 
 def _read_files(node: Node, *, is_shared: bool) -> dict[str, str | None]:
@@ -102,42 +103,33 @@ def _read_files(node: Node, *, is_shared: bool) -> dict[str, str | None]:
     return {path: texts[node.path(path)] for path in paths}
 
 
-def _parse(environment: Environment, texts: Mapping[str, str | None]) -> Records:
-    """Return the records of one node. Up to 0.4.0, records do not include their operator."""
-    records = parse(texts)
-    if records.number or texts[INVENTORY] != applied_here(environment):
-        return records
-    # An import brings in the colleague's copy, so only the table `access` identifies the author.
-    author = records.access_author or operator(environment)
-    return replace(records, applied=replace(records.applied, operator=author))
+def _parse_all(
+    environment: Environment, texts: Mapping[str, Mapping[str, str | None]]
+) -> list[Records]:
+    """Return the records of the Redis nodes. The next change replaces a few damaged ones."""
+    found, causes = [], {}
+    for name in (node.name for node in environment.redis_nodes if node.name in texts):
+        try:
+            records = parse(texts[name], environment.topology)
+        except migrations.NewerFormat as error:
+            raise _unreadable(environment, [*texts], migrations.cause(error)) from None
+        except migrations.UNREADABLE as error:
+            causes[name] = migrations.cause(error)
+            continue
+        if records != Records():
+            text, own = texts[name][INVENTORY], operator(environment)
+            found.append(unrecorded.with_operator(records, text, environment.folder, own))
+    if len(causes) > len(found):
+        raise _unreadable(environment, [*causes], causes.popitem()[1])
+    return found
 
 
-def _with_history(environment: Environment, records: Records) -> Records:
-    """Add the guards' history setting to a record from an earlier release, which omits it."""
-    applied = records.applied
-    is_incomplete = NODES in applied.inventory and "backup" not in applied.inventory
-    if not (is_incomplete and _is_shared(environment)):
-        return records
-    config = environment.redis_nodes[0].processes.named(GUARD).config
-    texts = read_from_all(environment.redis_nodes, config).values()
-    hours = max(map(guard.history_hours, texts), default=0)
-    author = _guard_author(environment, applied.operator) if hours else applied.operator
-    applied = Record(applied.operator, {**applied.inventory, "backup": {"history_hours": hours}})
-    authors = {**records.authors, "backup.history_hours": author}
-    return replace(records, applied=applied, authors=authors)
-
-
-def _guard_author(environment: Environment, recorded: str) -> str:
-    """Return who last changed the guards' file. Earlier releases did not update the record.
-
-    Args:
-        recorded: the operator in the record. The audit log has only the first part of this name.
-    """
-    entries, _ = audit.read(environment.redis_nodes)
-    for entry in reversed(entries):
-        if any(guard.CONFIG_NAME in steps for steps in entry.changes.values()):
-            return recorded if recorded.startswith(f"{entry.operator}:") else entry.operator
-    return recorded
+def _unreadable(environment: Environment, names: Sequence[str], cause: str) -> UnreadableRecord:
+    paths = " and ".join(map(environment.topology.layout.path, (INVENTORY, ACCESS_FILE)))
+    return UnreadableRecord(
+        f"the record of the applied inventory on {', '.join(names)} {cause}",
+        fix=f"{CHECK_FIRST}, then delete {paths} there and run `{CMD} up`",
+    )
 
 
 def begin(environment: Environment, leaving: Sequence[Node] = ()) -> None:
@@ -166,18 +158,22 @@ def template_lines(records: Records, node: Node) -> dict[str, tuple[Key, Values]
 
 def begin_templates(environment: Environment, files: Iterable[NodeFile]) -> None:
     """Record this operator as the author of the lines that edited templates are about to add."""
-    new = {
-        subject: operator(environment)
-        for file in files
-        if (role := file.target.role.name) in (REDIS, SENTINEL)
-        for subject in edited_templates.added_lines(role, file.text).keys()
-        - edited_templates.added_lines(role, file.current or "").keys()
-    }
+    new = {subject for file in files for subject in _new_template_lines(file)}
     if new and _is_shared(environment):
         records = read(environment)
         old = {line for node in environment.server_nodes for line in template_lines(records, node)}
-        authors = {**records.authors, **{subject: new[subject] for subject in new.keys() - old}}
+        authors = {**records.authors, **dict.fromkeys(new - old, operator(environment))}
         _write(environment, records, replace(records, authors=authors))
+
+
+def _new_template_lines(file: NodeFile) -> set[str]:
+    """Return the names of the lines that an edited template adds to a server's present file."""
+    role = file.target.role.name
+    if role not in (REDIS, SENTINEL):
+        return set()
+    wanted = edited_templates.added_lines(role, file.text)
+    present = edited_templates.added_lines(role, file.current or "")
+    return wanted.keys() - present.keys()
 
 
 def begin_firewall(environment: Environment) -> None:
@@ -201,7 +197,7 @@ def finish(environment: Environment) -> None:
         new = record.without_access
     finished = replace(_applying(records, new, operator(environment)), pending=pending)
     _write(environment, records, finished, environment.server_nodes)
-    state.write_private(environment.folder / state.APPLIED, applied_text(environment.topology))
+    state.write_private(environment.folder / state.APPLIED, as_text(environment.topology))
 
 
 def finish_tables(environment: Environment, names: Collection[str]) -> None:

@@ -1,19 +1,15 @@
-"""The records of a node, and their file format.
-
-Earlier releases read and write the same files, so the layout is fixed: the table `access` has a
-"""
+"""The records of a node, and their file format. The table `access` has a file of its own."""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
-from pydantic import BaseModel, TypeAdapter, ValidationError
+from pydantic import BaseModel, TypeAdapter
 
-from redis_ha.inventory import Inventory, NodeSpec
+from redis_ha import migrations
+from redis_ha.inventory import Inventory, NodeSpec, applied
 from redis_ha.inventory.files import NODES
-from redis_ha.inventory.load import restore_inventory
 from redis_ha.nodes.identity import INVENTORY
 from redis_ha.provision.records.diff import Difference
 from redis_ha.provision.records.keys import Table, Tables, redacted
@@ -21,7 +17,6 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT
 
 ACCESS = "access"
 ACCESS_FILE = f"{DEFAULT_LAYOUT.state}/access.json"
-Model = TypeVar("Model", bound=BaseModel)
 
 
 @dataclass(frozen=True)
@@ -48,7 +43,7 @@ class Record:
 
     def restored(self, topology: Inventory) -> Inventory | None:
         """Return the inventory with the recorded nodes, Redis and Sentinel; None if missing."""
-        return restore_inventory(topology, json.dumps(self.inventory))
+        return applied.restore(topology, self.inventory) if NODES in self.inventory else None
 
 
 @dataclass(frozen=True)
@@ -61,6 +56,7 @@ class Records:
             first applied each line of an edited template.
         access_author: the operator who last changed the table `access`.
         number: incremented whenever the records change; 0 for 0.4.0 and earlier.
+        unrecorded: what the release that wrote them did not store, as `migrations` names it.
         texts: both files and the servers' configurations of each node that responds, by node name.
     """
 
@@ -69,6 +65,7 @@ class Records:
     authors: Mapping[str, str] = field(default_factory=dict)
     access_author: str = ""
     number: int = 0
+    unrecorded: Sequence[str] = field(default=(), compare=False)
     texts: Mapping[str, Mapping[str, str | None]] = field(default_factory=dict, compare=False)
 
     def authors_of(self, record: Record, difference: Difference) -> tuple[str, ...]:
@@ -105,15 +102,13 @@ class _StoredRecord(BaseModel):
     access: Table = {}
 
     def parsed(self) -> Record:
-        """Return the record without its damaged parts, and without what must not be recorded."""
+        """Return the record without what must not be recorded."""
         parts = {**self.inventory, ACCESS: self.access}
         tables: Tables = {
             name: part for name, part in parts.items() if part and isinstance(part, dict)
         }
-        tables.pop(NODES, None)
-        with suppress(ValidationError):
-            nodes = _STORED_NODES.validate_python(parts.get(NODES))
-            tables[NODES] = _STORED_NODES.dump_python(nodes)
+        if NODES in parts:
+            tables[NODES] = _STORED_NODES.dump_python(_STORED_NODES.validate_python(parts[NODES]))
         return Record(self.operator, redacted(tables))
 
 
@@ -138,41 +133,50 @@ class _InventoryFile(BaseModel, extra="allow"):
     operator: str = ""
     added_by: dict[str, str] = {}
     pending: list[_StoredRecord] = []
+    unrecorded: list[str] = []
 
 
-def parse(texts: Mapping[str, str | None]) -> Records:
-    """Return the records in the files of a node; a damaged file counts as an empty one."""
-    file = _validated(_InventoryFile, texts[INVENTORY])
-    access = _validated(_StoredRecord, texts[ACCESS_FILE])
-    applied = _StoredRecord(
+def parse(texts: Mapping[str, str | None], topology: Inventory) -> Records:
+    """Return the records in the files of a node.
+
+    Raises:
+        migrations.UNREADABLE: a file is damaged, or of a newer release.
+    """
+    file = _InventoryFile.model_validate(_document(migrations.RECORD, texts[INVENTORY]))
+    access = _StoredRecord.model_validate(_document(migrations.ACCESS, texts[ACCESS_FILE]))
+    last = _StoredRecord(
         operator=file.operator, inventory=file.model_extra or {}, access=access.access
     )
     pending = [record.parsed() for record in file.pending]
-    return Records(applied.parsed(), pending, file.added_by, access.operator, file.number)
+    records = Records(
+        last.parsed(), pending, file.added_by, access.operator, file.number, file.unrecorded
+    )
+    for record in (records.applied, *pending):
+        record.restored(topology)  # fails now, and not in the middle of a change
+    return records
 
 
-def _validated(model: type[Model], text: str | None) -> Model:
-    try:
-        return model.model_validate_json(text or "{}")
-    except ValidationError:
-        return model()
+def _document(kind: migrations.Format, text: str | None) -> Table:
+    return {} if text is None else kind.parse(text)
 
 
 def render(name: str, records: Records) -> dict[str, str]:
     """Return the files of a node by path."""
-    applied = records.applied
+    last = records.applied
     files: dict[str, Any] = {}
-    if applied.access:
-        files[ACCESS_FILE] = {"operator": records.access_author, ACCESS: applied.access}
-    files[INVENTORY] = {
-        **applied.without_access,
+    if last.access:
+        access = {"operator": records.access_author, ACCESS: last.access}
+        files[ACCESS_FILE] = migrations.ACCESS.numbered(access)
+    record = {
+        **last.without_access,
         "name": name,
         "number": records.number,
-        "operator": applied.operator,
+        "operator": last.operator,
         "added_by": records.authors,
         "pending": [
             {"operator": record.operator, "inventory": record.without_access, ACCESS: record.access}
             for record in records.pending
         ],
     }
+    files[INVENTORY] = migrations.RECORD.numbered(record)
     return {path: f"{json.dumps(file, indent=2, sort_keys=True)}\n" for path, file in files.items()}

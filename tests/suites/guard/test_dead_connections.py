@@ -16,7 +16,6 @@ from tests.soak.nodes import MIB, REDIS, SENTINEL, Nodes
 from tests.soak.writer import Writer, in_memory
 from tests.suites.conftest import SUMMARY
 from tests.suites.support import partitions
-from tests.suites.support.former_guards import former_guards
 
 pytestmark = [pytest.mark.timeout(3600), pytest.mark.needs("a root process")]
 
@@ -155,17 +154,6 @@ def test_writes_continue_soon_after_an_outage(bench, outage_s, rounds, report, t
     report("pauses", pauses_s)
     report("with a failover", with_failover_s)
     time_limit(max(pauses_s, default=0), AFTER_OUTAGE_S)
-
-
-@pytest.mark.night
-@on_three_nodes
-def test_one_new_guard_beside_former_ones_is_enough(bench, time_limit):
-    master, replicas = bench.settled()
-    with former_guards(bench.nodes, [master, replicas[0]], "0.7.0"):
-        bench.settled(QUIET_S)
-        with bench.network.forget_connections([master]):
-            time_limit(bench.pause_s(), FORGOTTEN_S)
-        bench.assert_nothing_lost()
 
 
 # Healthy links

@@ -18,11 +18,9 @@ from redis_ha.wait import now_s, pause_until, wait_until
 from tests.comparison import sets
 from tests.comparison.links import FIVE_NODES, LowQuorum
 from tests.comparison.sets import SHIPPED, RunningSet
-from tests.earlier_releases import in_turn
 from tests.soak.nodes import GUARD, MASTER_NAME, REDIS, REDIS_PORT, SENTINEL, Nodes
 from tests.suites.support import lost_machine, partitions
 from tests.suites.support.disturbances import ALLOW_DEBUG
-from tests.suites.support.former_guards import former_guards
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(3600)]
 
@@ -286,21 +284,6 @@ def test_lost_machine_costs_little_more_than_down_after(bench, rounds, show, tim
             pauses_s.append(loss.pause_s)
     show(f"median pause {median(pauses_s):.2f} s, longest {max(pauses_s):.2f} s")
     time_limit(median(pauses_s), bench.timing.down_after_s + LOST_MACHINE_S)
-
-
-@on_sets("three", "2s", "quick")
-@pytest.mark.parametrize("where", ["master", "replicas"])
-@pytest.mark.parametrize("release", in_turn("0.6.0"))
-def test_guards_of_a_former_release_work_beside_new_ones(bench, release, where, rounds, judge):
-    results = []
-    for _ in range(rounds):
-        master, replicas = bench.settled()
-        with former_guards(bench.nodes, [master] if where == "master" else replicas, release):
-            pause_until(now_s() + 2)  # a guard that has just started knows no peer yet
-            assert bench.settled() == (master, replicas)
-            results.append(isolate(bench, master, replicas))
-            assert bench.settled()[0] in replicas
-    judge(results, stop_s=bench.timing.stop_s(is_fenced=True))
 
 
 @on_sets()

@@ -17,7 +17,6 @@ from tests.soak.nodes import GUARD, MACHINE, REDIS, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer, in_memory
 from tests.suites.support import FILES
 from tests.suites.support.bare_sets import provided
-from tests.suites.support.former_guards import former_guards
 from tests.suites.support.local_set import succeeded
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
@@ -130,11 +129,3 @@ def test_replicas_that_return_too_late_raise_the_alarm(writer, flag, fault, roun
         assert lost_after_return(writer, away)
         assert alarms(writer.nodes) == set(away)
         succeeded(writer.nodes.run("heal", "--acknowledge"))
-
-
-def test_replicas_do_not_trust_a_restarted_master_with_an_older_guard(writer, flag):
-    with former_guards(writer.nodes, [settle(writer)], "0.8.0"):
-        pause_until(now_s() + 2)  # for that guard to start
-        away = restart_without_last_writes(writer, flag, "crash")
-        pause_until(now_s() + 5)
-        assert not lost_after_return(writer, away)

@@ -131,17 +131,6 @@ def test_change_of_one_service_is_shown(team, app1):
     assert f"{team.anna.folder}: `max_connections` from 77 to 1000" in plan
 
 
-def test_0_5_0_reads_the_new_records(team, app1):
-    use_release(team.ben, "0.5.0")
-    try:
-        team.ben.pull(replace(HISTORY, megabytes=65, networks=("198.51.100.4/30",)), app1)
-        plan = succeeded(team.ben("provision", "--check")).out
-    finally:
-        use_release(team.ben)
-    assert f'{team.anna.folder}: `maxmemory` from "64mb" to "65mb"' in plan
-    assert "`allow_from` loses 198.51.100.0/30" in plan
-
-
 def test_own_plan_names_the_history_that_it_deletes(team, app1):
     team.anna.pull(PLAIN, app1)
     plan = succeeded(team.anna("provision", "--check")).out

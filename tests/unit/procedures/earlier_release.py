@@ -1,7 +1,7 @@
-"""Run as a script in the checkout of an earlier release: compare an inventory, and record it.
+"""Run as a script in the checkout of an earlier release: record an inventory on new nodes.
 
-Its arguments are the inventory and the state folder. It reads the files of the nodes from stdin,
-and prints them with what the release has found in them.
+Its arguments are the inventory and the state folder. It reads the paths of each node's records from
+stdin, and prints what the release has written there.
 """
 
 import json
@@ -10,7 +10,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from redis_ha import inventory
-from redis_ha.errors import ConfirmationNeeded
 from redis_ha.provision import inventory_changes
 from redis_ha.provision.access import team
 from tests.unit.procedures.fake.fake_set import FakeProvider, FakeSet
@@ -26,19 +25,12 @@ class Machines(FakeProvider):
 
 
 def main(path, folder):
-    fake, lines, files = FakeSet(), [], json.load(sys.stdin)
+    fake, paths = FakeSet(), json.load(sys.stdin)
     environment = replace(fake.open(inventory.load(path), Path(folder)), provider=Machines([]))
-    for name, texts in files.items():
-        fake.machine(name).files |= {file: text.encode() for file, text in texts.items() if text}
-    applied = inventory_changes.last_applied(environment)
-    try:
-        team.require_agreement(environment, lines.append)
-        inventory_changes.save_applied(environment)
-    except ConfirmationNeeded as error:
-        lines.append(str(error))
-    files = {name: {file: fake.machine(name).text(file) for file in files[name]} for name in files}
-    nodes = applied and [spec.name for spec in applied.nodes]
-    json.dump({"files": files, "lines": lines, "nodes": nodes}, sys.stdout)
+    team.require_agreement(environment, lambda _: None)
+    inventory_changes.save_applied(environment)
+    files = {name: {file: fake.machine(name).text(file) for file in paths[name]} for name in paths}
+    json.dump(files, sys.stdout)
 
 
 if __name__ == "__main__":

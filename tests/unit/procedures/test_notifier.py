@@ -7,7 +7,6 @@ import pytest
 from redis_ha.backup import result
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.kinds import Kind
-from redis_ha.monitor import credentials
 from redis_ha.monitor.notifier import INTERVAL_S, Notifier
 from redis_ha.monitor.proxies import Proxies
 from redis_ha.monitor.rules import rule_for, rules
@@ -142,10 +141,6 @@ def test_secrets_reach_neither_a_message_nor_the_nodes(fake, watch, tmp_path):
     failed, not_copied = watch()
     assert password not in failed
     assert "TOKEN" not in not_copied + str(tables_of(fake.topology))
-
-
-def test_credentials_of_earlier_releases_stay_current(fake):
-    assert not re.search('"notify"|"heartbeat"', credentials.of_nodes(fake.environment).as_json())
 
 
 def test_stopped_set_is_not_blamed_on_the_monitor(fake, watch):

@@ -11,19 +11,28 @@ import warnings
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_network
+from itertools import product
 
 import pytest
 
 from redis_ha import inventory, state
-from redis_ha.errors import CheckFailed, ConfirmationNeeded, RedisHaError
+from redis_ha.errors import (
+    CheckFailed,
+    ConfirmationNeeded,
+    NotApplicable,
+    RedisHaError,
+    UnreadableRecord,
+)
 from redis_ha.guard.config import Config
 from redis_ha.nodes import audit, identity
 from redis_ha.operations import rotation
 from redis_ha.operations.secrets_recovery import recover
+from redis_ha.operations.status import read_status
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.provision import machines, records
 from redis_ha.provision.access import firewall
 from redis_ha.roles import guard
+from tests import stored
 from tests.earlier_releases import check_out
 from tests.unit.procedures import earlier_release, sets
 from tests.unit.procedures.operators import Operator, team
@@ -266,6 +275,7 @@ def test_node_with_a_role_that_only_the_other_operator_has_is_protected(team, em
         files[identity.INVENTORY] = files[identity.INVENTORY].replace(b'"proxy"', b'"greeter"')
     with pytest.raises(ConfirmationNeeded, match="it removes app1"):
         ben.up()
+    assert recorded_inventory(ben).nodes == ben.topology.nodes
 
 
 def test_run_for_one_service_records_only_its_table(team, empty):
@@ -313,29 +323,23 @@ def load(operator, keys="", nodes=""):
     return operator
 
 
-def run_release(release, operator, *, is_first=False):
-    """Let the code of an earlier release compare an operator's inventory, and record it."""
+def run_release(release, operator):
+    """Let the code of an earlier release record an operator's inventory."""
     machines = [node.machine for node in operator.environment.server_nodes]
-    files = {
-        m.name: {path: None if is_first else m.text(path) for path in RECORDS} for m in machines
-    }
     output = subprocess.check_output(
         (sys.executable, "-P", earlier_release.__file__, operator.topology.path, operator.folder),
-        input=json.dumps(files).encode(),
+        input=json.dumps({machine.name: RECORDS for machine in machines}).encode(),
         env={**os.environ, "PYTHONPATH": str(release)},
     )
-    result = json.loads(output)
+    files = json.loads(output)
     for machine in machines:
-        machine.files |= {
-            path: text.encode() for path, text in result["files"][machine.name].items()
-        }
-    return result
+        machine.files |= {path: text.encode() for path, text in files[machine.name].items()}
 
 
 def test_records_of_an_earlier_release_ask_only_the_colleague(team, empty, release):
     anna, ben = team
     load(anna, "sentinel.quorum = 3\nbackup.history_hours = 24", APPLICATION_SERVER).up()
-    run_release(release, anna, is_first=True)
+    run_release(release, anna)
     assert "history_hours" not in empty.machine("redis1").text(identity.INVENTORY)
     shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
     impact = (
@@ -351,7 +355,8 @@ def test_records_of_an_earlier_release_ask_only_the_colleague(team, empty, relea
 def test_history_stays_that_of_its_author_when_a_colleague_renews_the_records(team, release):
     anna, ben = team
     load(anna, "backup.history_hours = 24").up()
-    run_release(release, anna, is_first=True)
+    run_release(release, anna)
+    shutil.copy(anna.folder / state.APPLIED, ben.folder)  # as an import does
     load(ben, 'backup.history_hours = 24\nredis.maxmemory = "100mb"').up()
     with pytest.raises(ConfirmationNeeded, match=rf"{anna.folder}: `history_hours` from 24 to 0"):
         ben.keep_history(0).up()
@@ -359,7 +364,7 @@ def test_history_stays_that_of_its_author_when_a_colleague_renews_the_records(te
 
 def test_default_lag_needs_no_confirmation_against_an_earlier_record(team, empty, release):
     anna, ben = team
-    run_release(release, load(anna), is_first=True)
+    run_release(release, load(anna))
     with pytest.raises(ConfirmationNeeded, match="`min_replicas_max_lag` from 1 to 5"):
         load(ben, "redis.min_replicas_max_lag = 5").up()
     load(ben, "sentinel.handover = true").up()
@@ -369,7 +374,7 @@ def test_default_lag_needs_no_confirmation_against_an_earlier_record(team, empty
 def test_log_names_the_author_of_a_history_that_no_record_has(team, empty, release):
     _, ben = team
     load(ben, "backup.history_hours = 24").up()
-    run_release(release, load(ben), is_first=True)
+    run_release(release, load(ben))
     lines = ("operator\tcarla@laptop", "changed\tguard.conf")
     log = "".join(f"2030-01-02T03:04:05\t{line}\n" for line in lines)
     empty.machine("redis2").files[audit.LOG] = log.encode()
@@ -377,42 +382,72 @@ def test_log_names_the_author_of_a_history_that_no_record_has(team, empty, relea
         ben.up()
 
 
-def test_earlier_release_reads_and_writes_the_records(team, empty, release):
-    anna, ben = team
-    keys = "backup.history_hours = 24\naccess.allow_from = ['203.0.113.0/24']"
-    load(anna, keys, APPLICATION_SERVER).up()
-    result = run_release(release, load(ben))
-    assert result["nodes"] == ["redis1", "redis2", "redis3", "app1"]
-    assert re.search(rf"{anna.folder}: .*`allow_from` loses 203.0.113.0/24; no", result["lines"][0])
-    run_release(release, load(ben, f"{keys}\nsentinel.quorum = 3", APPLICATION_SERVER))
-    author = ben.folder if release.name == "0.5.0" else "another operator"
-    with pytest.raises(ConfirmationNeeded, match=f"{author}: .*`quorum` from 3 to 2"):
-        anna.up()
-
-
-@pytest.mark.parametrize("release", ["0.5.0"], indirect=True)
-def test_earlier_release_reads_a_pending_change(team, release):
-    anna, ben = team
-    load(anna, "backup.history_hours = 24").edit(FIVE).fail("redis5 start guard")
-    (line,) = run_release(release, load(ben))["lines"]
-    assert re.search(rf"{anna.folder}: .*it removes redis4.*nothing was changed", line)
-
-
 DAMAGED = [
+    b"",
     b"{",
     b"[]",
     b'{"nodes": 1, "pending": [{"inventory": {}}]}',
     b'{"nodes": {"name": 1}, "redis": [], "pending": [{"inventory": {"nodes": [{}]}}]}',
+    b'{"nodes": [], "redis": {"lost_key": 1}, "sentinel": {}}',
 ]
 
 
+def recorded_inventory(operator):
+    return records.read(operator.environment).applied.restored(operator.topology)
+
+
 @pytest.mark.parametrize("text", DAMAGED)
-def test_damaged_records_are_written_again(team, empty, text):
+def test_damaged_record_of_one_node_is_written_again(team, empty, text):
     anna, _ = team
-    for machine in empty.world.machines.values():
-        machine.files |= dict.fromkeys((identity.INVENTORY, records.ACCESS_FILE), text)
+    empty.machine("redis1").files |= dict.fromkeys(RECORDS, text)
     anna.up()
-    assert records.read(anna.environment).applied.restored(anna.topology) == anna.topology
+    assert recorded_inventory(anna) == anna.topology
+    assert len({empty.machine(f"redis{n}").text(identity.INVENTORY) for n in (1, 2, 3)}) == 1
+
+
+@pytest.mark.parametrize(
+    ("text", "names", "cause"),
+    [
+        *((text, ("redis2", "redis3"), "on redis2, redis3 is damaged") for text in DAMAGED),
+        (b'{"format": 99}', ("redis3",), "is from a newer release of redis-ha"),
+    ],
+)
+def test_unreadable_records_stop_a_change_until_they_are_deleted(team, empty, text, names, cause):
+    anna, _ = team
+    for name in names:
+        empty.machine(name).files[identity.INVENTORY] = text
+    for command in (anna.edit(maxmemory="100mb").up, anna.provision):
+        with pytest.raises(UnreadableRecord, match=f"{cause}; .* delete {identity.INVENTORY} and"):
+            command()
+        assert empty.events == []
+    assert cause in str(read_status(anna.environment).as_json(anna.environment))
+    for name, path in product(names, RECORDS):
+        del empty.machine(name).files[path]
+    anna.up()
+    assert recorded_inventory(anna) == anna.topology
+
+
+@pytest.mark.parametrize("text", [*DAMAGED, b"\xff", b'{"format": 99}'])
+def test_unreadable_state_folder_allows_no_second_set(team, empty, text):
+    anna, _ = team
+    (file := anna.folder / state.APPLIED).write_bytes(text)
+    with pytest.raises(UnreadableRecord, match=f"{file} is .*, then delete that file"):
+        anna.edit((4, 5, 6)).up(confirm=bool)
+    assert (empty.events, running(empty)) == ([], {1, 2, 3})
+    assert read_status(anna.edit((1, 2, 3)).environment).verdict.startswith("healthy")
+    assert file.read_bytes() == text
+    file.unlink()
+    anna.up()
+    assert records.applied_here(anna.environment) == anna.topology
+
+
+@pytest.mark.parametrize("release", stored.since("0.2"))
+def test_state_folder_of_each_release_allows_no_second_set(team, empty, release):
+    anna, _ = team
+    (anna.folder / state.APPLIED).write_text(stored.read(release)["state/applied.json"])
+    with pytest.raises(NotApplicable, match="none of the machines with the data"):
+        anna.edit((4, 5, 6)).up(confirm=bool)
+    assert (empty.events, running(empty)) == ([], {1, 2, 3})
 
 
 def test_plan_has_no_warning_with_a_switch_for_users(team):

@@ -9,7 +9,7 @@ import pytest
 
 from redis_ha import inventory, state
 from redis_ha.errors import ProviderError
-from redis_ha.inventory.load import applied_text
+from redis_ha.inventory.applied import as_text
 from redis_ha.inventory.networks import Local
 from redis_ha.providers import Restarts, no_log
 from redis_ha.providers.local import LocalProvider
@@ -95,7 +95,7 @@ def test_new_command_stays_pending_until_the_node_restarts(pids, tmp_path, monke
 
 def test_port_of_a_process_that_leaves_may_go_to_another_one(pids):
     old = provider_with(redis1=(26379,), redis2=(26379,))._topology
-    (state.folder(old.name, "local") / state.APPLIED).write_text(applied_text(old))
+    (state.folder(old.name, "local") / state.APPLIED).write_text(as_text(old))
     new = provider_with(redis1=(26379,), redis2=())._topology
     provider = LocalProvider(new.with_tables(replace(new.redis, port=26379)))
     with socket.create_server((str(NETWORK[12]), 26379)):

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from redis_ha import inventory, secrets, state
-from redis_ha.inventory.load import applied_text
+from redis_ha.inventory.applied import as_text
 from redis_ha.nodes import handover_switch
 
 
@@ -28,6 +28,6 @@ def with_key(value):
 def test_key_then_last_state_then_default(key, applied, expected, tmp_path):
     if applied != "new":
         (tmp_path / secrets.FILE).write_text("{}")
-        (tmp_path / state.APPLIED).write_text(applied_text(with_key(applied)))
+        (tmp_path / state.APPLIED).write_text(as_text(with_key(applied)))
     resolved = handover_switch.assume(with_key(key), tmp_path)
     assert bool(resolved.sentinel.handover) is expected

@@ -126,11 +126,6 @@ def test_nox_has_each_row_with_its_tags() -> None:
     assert [run.name for run in runs if tags.get(run.name) != run.tags] == []
 
 
-def test_released_names_stay() -> None:
-    released = (PROJECT / "tests/released-sessions.txt").read_text().split()
-    assert {*released} - listed("--keywords", "not nothing").keys() == set()
-
-
 @pytest.mark.parametrize("row", sessions.table().values(), ids=lambda row: row.name)
 def test_a_row_names_what_exists(row: Session) -> None:
     assert row.runs()
