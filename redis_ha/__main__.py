@@ -1,7 +1,5 @@
 """The installed `redis-ha` command, which runs the tasks of `./inv` from any directory."""
 
-import codecs
-import locale
 import os
 import sys
 from pathlib import Path
@@ -27,7 +25,7 @@ def main() -> None:
     except OSError:
         sys.stderr.write("redis-ha: the current directory was deleted; change to an existing one\n")
         sys.exit(2)
-    if variables := _open_streams() | _encoding_variables():
+    if variables := _open_streams():
         os.execve(sys.executable, sys.orig_argv, {**os.environ, **variables})  # noqa: S606
     from redis_ha.cli import program
     from redis_ha.places import ROOT_CMD
@@ -47,14 +45,6 @@ def _open_streams() -> dict[str, str]:
         os.dup2(os.open(os.devnull, os.O_RDWR), number)
         os.set_inheritable(number, True)  # dup2 leaves it as it is if both numbers are the same
     return {"PYTHONUTF8": "1"} if closed else {}
-
-
-def _encoding_variables() -> dict[str, str]:
-    """Return the variables for UTF-8 file names in a terminal with another encoding."""
-    encoding = codecs.lookup(locale.getencoding()).name
-    if sys.flags.utf8_mode or encoding == "utf-8":
-        return {}
-    return {"PYTHONUTF8": "1", "PYTHONIOENCODING": f"{encoding}:replace"}
 
 
 if __name__ == "__main__":

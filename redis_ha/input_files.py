@@ -1,8 +1,9 @@
 """Read user-supplied files in any common encoding, with a size limit for each kind."""
 
 import bz2
-import codecs
 import gzip
+import io
+import json
 import lzma
 import os
 import re
@@ -16,7 +17,7 @@ from tempfile import NamedTemporaryFile
 from typing import Any
 
 from redis_ha.errors import RedisHaError
-from redis_ha.text import KIB, MIB
+from redis_ha.text import KIB, MIB, as_size
 
 
 @dataclass(frozen=True)
@@ -27,16 +28,13 @@ class FileKind:
         name: for messages, with its article.
         limit: the maximum size in bytes, after decompression.
         is_private: only its owner may read it.
+        is_json: its text also has a limit on the number of values.
     """
 
     name: str
     limit: int
     is_private: bool = False
-
-    @property
-    def size(self) -> str:
-        """Return the limit in words."""
-        return f"{self.limit // MIB} MiB" if self.limit >= MIB else f"{self.limit // KIB} KiB"
+    is_json: bool = False
 
 
 INVENTORY = FileKind("an inventory", 256 * KIB)
@@ -44,10 +42,11 @@ PASSWORDS = FileKind("a password file", 64 * KIB, is_private=True)
 KEY = FileKind("a key", MIB)
 CERTIFICATES = FileKind("a file with certificates", 4 * MIB)
 SCRIPT = FileKind("a script", 4 * MIB)
-PLAN = FileKind("a plan", 16 * MIB)
+PLAN = FileKind("a plan", 16 * MIB, is_json=True)
 EXPORT = FileKind("an export of secrets", 16 * MIB)
 SETTINGS = FileKind("a file of settings", 16 * MIB)
-RECORD = FileKind("a record", 128 * MIB)
+AFTER_IMPORT = FileKind("a script for imported data", 128 * MIB)
+RECORD = FileKind("a record", 128 * MIB, is_json=True)
 HISTORY = FileKind("the history or evidence of a round", 128 * MIB)
 
 
@@ -86,7 +85,7 @@ def read_bytes(path: Path, kind: FileKind, *, unpack: bool = False) -> bytes:
     Raises:
         Unreadable: it is missing, damaged, too large, or not private although it has to be.
     """
-    too_large = TooLarge(path, f"too large: {kind.name} must not exceed {kind.size}")
+    too_large = TooLarge(path, f"too large: {kind.name} must not exceed {as_size(kind.limit)}")
     try:
         with path.open("rb") as file:
             facts = os.fstat(file.fileno())
@@ -113,6 +112,8 @@ def read_text(path: Path, kind: FileKind) -> str:
         Unreadable: as for `read_bytes`, or it is neither in UTF-8 nor in UTF-16.
     """
     content = read_bytes(path, kind)
+    if kind.is_json:
+        require_few_values(path, content)
     try:
         return _decode(content)
     except UnicodeDecodeError as error:
@@ -122,19 +123,37 @@ def read_text(path: Path, kind: FileKind) -> str:
 
 
 def _decode(content: bytes, errors: str = "strict") -> str:
-    encoding = "utf-8-sig"
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        encoding = "utf-16"
-    elif re.match(rb"([^\0]\0){2}", content):
-        encoding = "utf-16-le"
-    elif re.match(rb"(\0[^\0]){2}", content):
-        encoding = "utf-16-be"
-    return content.decode(encoding, errors).replace("\r\n", "\n").replace("\r", "\n")
+    encoding = json.detect_encoding(content)  # undocumented, so a test covers each encoding
+    return io.TextIOWrapper(io.BytesIO(content), encoding, errors).read()
 
 
-def spellings(line: str) -> tuple[str, ...]:
-    """Return a password both stripped and as is: surrounding spaces may be part of it."""
-    return tuple(dict.fromkeys((line.strip(), line)))
+def read_passwords(path: Path, count: int) -> list[str]:
+    """Return the first lines of a password file; a missing line is empty.
+
+    Raises:
+        Unreadable: as for `read_text`, or it is unclear whether a space is part of a password.
+    """
+    lines = (read_text(path, PASSWORDS) + "\n" * count).split("\n")[:count]
+    for number, line in enumerate(lines, 1):
+        if line != line.strip():
+            advice = "remove it, or pass such a password in a variable"
+            raise Unreadable(path, f"line {number} begins or ends with a space; {advice}")
+    return lines
+
+
+MAX_VALUES, MAX_CONTAINERS = 2_000_000, 200_000
+"""The most values in a JSON file, and the most lists and objects among them."""
+
+
+def require_few_values(path: Path, content: bytes) -> None:
+    """Refuse JSON that would take many times its size in memory.
+
+    Raises:
+        TooLarge: it has too many values.
+    """
+    if content.count(b",") > MAX_VALUES or sum(map(content.count, (b"[", b"{"))) > MAX_CONTAINERS:
+        limits = f"{MAX_VALUES:,} values, or {MAX_CONTAINERS:,} lists and objects"
+        raise TooLarge(path, f"too large: a JSON file must not exceed {limits}")
 
 
 PEM = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----[^-]*(?:-(?!----)[^-]*)*-----END \1-----")

@@ -34,8 +34,6 @@ def similar_name(word: str, known: Iterable[str]) -> str | None:
     """Return the most similar known name, None if none is similar."""
     names = {name.lower(): name for name in known}
     matches = get_close_matches(word[:LONGEST].lower(), list(names), n=1, cutoff=SIMILARITY)
-    # Two swapped letters make a short name too different: `tsl`.
-    matches += (name for name in names if sorted(name) == sorted(word[:LONGEST].lower()))
     return names[matches[0]] if matches else None
 
 
@@ -62,6 +60,28 @@ LONGEST = 80
 def in_mib(size: float) -> str:
     """Return a number of bytes in MiB, for a table. A small size is not rounded to zero."""
     return "<0.1" if 0 < size < MIB / 10 else f"{size / MIB:,.1f}"
+
+
+def mib(size: float) -> str:
+    """Return a number of bytes in MiB, with that unit."""
+    return f"{in_mib(size)} MiB"
+
+
+BINARY_UNITS = {"": 1, "kb": KIB, "mb": MIB, "gb": 1 << 30}
+DECIMAL_UNITS = {"b": 1, "k": 10**3, "m": 10**6, "g": 10**9}
+SIZE = re.compile(r"([0-9]{1,20})([kmg]?b?)", re.IGNORECASE | re.ASCII)
+
+
+def parse_size(text: str) -> int | None:
+    """Return the bytes of a size in Redis's notation, None for other text."""
+    match = SIZE.fullmatch(text)
+    return int(match[1]) * (BINARY_UNITS | DECIMAL_UNITS)[match[2].lower()] if match else None
+
+
+def as_size(size: int) -> str:
+    """Return bytes in Redis's notation, in the largest unit that divides them."""
+    unit = next(unit for unit in reversed(BINARY_UNITS) if not size % BINARY_UNITS[unit])
+    return f"{size // BINARY_UNITS[unit]}{unit}" if size else "0"
 
 
 def last_line(output: str) -> str:
@@ -103,6 +123,8 @@ KeysBeside = Callable[[Loc], list[str]]
 REQUIRED = "is required"
 MAX_ERRORS = 10
 """The number of errors in one message."""
+MAX_DESCRIBED = 100_000
+"""More errors are only counted: Pydantic describes all or none, with about 1 KiB for each."""
 
 
 @dataclass(frozen=True)
@@ -129,28 +151,31 @@ def key_path(loc: Loc) -> str:
 
 def problem_text(error: ValidationError, keys_beside: KeysBeside) -> str:
     """Return the first problems in one line, each with its key and the allowed values."""
+    if error.error_count() > MAX_DESCRIBED:
+        return f"{error.error_count():,} values are invalid"
     return "; ".join(map(str, islice(validation_problems(error, keys_beside), MAX_ERRORS)))
 
 
 def validation_problems(
-    error: ValidationError,
-    keys_beside: KeysBeside,
-    inside: Loc = (),
-    hint: Callable[[Loc, list[str]], str] = lambda loc, keys: did_you_mean(str(loc[-1]), keys),
+    error: ValidationError, keys_beside: KeysBeside, inside: Loc = ()
 ) -> Iterator[Problem]:
     """Yield every problem.
 
     Args:
         inside: the place of the validated part in the file.
-        hint: returns the advice for an unknown key, from its place and the keys allowed there.
     """
     for item in _innermost_cause(error):
         loc = (*inside, *item["loc"])
         if item["type"] == "unexpected_keyword_argument":
-            keys = keys_beside(loc)
-            yield Problem(loc, f"unknown key{hint(loc, keys)}; valid keys are {', '.join(keys)}")
+            yield unknown_key(loc, keys_beside(loc))
         else:
             yield Problem(loc, _message(item))
+
+
+def unknown_key(loc: Loc, keys: list[str]) -> Problem:
+    """Return the problem of a key that is not among the allowed ones."""
+    hint = did_you_mean(str(loc[-1]), keys)
+    return Problem(loc, f"unknown key{hint}; valid keys are {', '.join(keys)}")
 
 
 def _innermost_cause(error: ValidationError) -> Iterator[dict[str, Any]]:

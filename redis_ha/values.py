@@ -7,9 +7,10 @@ docstring below a key describes the key.
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, fields
-from fnmatch import fnmatchcase
 from ipaddress import IPv4Network, IPv6Network, ip_network
+from string import digits
 from typing import Annotated, Any, TypeVar, dataclass_transform, get_args
 
 import pydantic
@@ -27,14 +28,16 @@ from pydantic import (
 )
 from pydantic_core import CoreSchema, core_schema
 
+from redis_ha.text import DECIMAL_UNITS, parse_size
+
 Kind = TypeVar("Kind")
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(Field,))
 def table(kind: type[Kind]) -> type[Kind]:
-    """Make a class a table of inventories: frozen, without unknown keys and conversions."""
+    """Make a class a table of inventories: frozen, and without unknown keys."""
     table_class: type[Kind] = pydantic.dataclasses.dataclass(
-        frozen=True, config=ConfigDict(extra="forbid", strict=True)
+        frozen=True, config=ConfigDict(extra="forbid", strict=True, coerce_numbers_to_str=True)
     )(kind)  # type: ignore[assignment]
     return table_class
 
@@ -134,15 +137,12 @@ Port = Annotated[int, Field(ge=1024, le=65535)]
 """A port for a server that does not run as root."""
 Positive = Annotated[int, Field(ge=1)]
 Natural = Annotated[int, Field(ge=0)]
-DECIMAL_UNITS = {"b": 1, "k": 10**3, "m": 10**6, "g": 10**9}
 
 
 def _plain_size(text: str) -> str:
     """Return a size in lower case, and in bytes if its unit is decimal: `2G` is `2000000000`."""
     size = text.lower()
-    number = size.rstrip("kmgb")
-    unit = size.removeprefix(number)
-    return str(int(number) * DECIMAL_UNITS[unit]) if unit in DECIMAL_UNITS else size
+    return str(parse_size(size)) if size.lstrip(digits) in DECIMAL_UNITS else size
 
 
 def _whole_size(value: object) -> object:
@@ -181,10 +181,10 @@ DirectiveText = Annotated[
 
 def _one_error(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:
     """Report one error for a value, instead of one for each type that it may have."""
-    try:
-        return validate(value)
-    except pydantic.ValidationError:
-        raise ValueError("takes a number, a boolean, or one line of up to 500 characters") from None
+    if not isinstance(value, float):  # Pydantic would take 1.0 for `true`
+        with suppress(pydantic.ValidationError):
+            return validate(value)
+    raise ValueError("takes a number, a boolean, or one line of up to 500 characters")
 
 
 DirectiveValue = Annotated[bool | int | DirectiveText, WrapValidator(_one_error)]
@@ -255,14 +255,6 @@ class Contradiction:
     key: str
     problem: str
     needs: tuple[str, ...] = ()
-
-    def is_certain(self, invalid_keys: Iterable[str]) -> bool:
-        """Return True if it depends on none of the invalid keys (given without indexes)."""
-        return not any(
-            needed.startswith(invalid) or fnmatchcase(invalid, f"{needed}*")
-            for invalid in invalid_keys
-            for needed in (self.key, *self.needs)
-        )
 
     def __str__(self) -> str:
         return f"{self.key}: {self.problem}" if self.problem else self.key

@@ -57,8 +57,9 @@ def read(path: Path) -> AppendOnlyFiles | None:
             f"{path} is only a part of the data: pass the directory {manifests[0].parent}"
         )
     with path.open("rb") as file:
-        start = file.read(len(STARTS[1]))
-    if not (path.suffix in SUFFIXES or start.startswith(STARTS) or _has_preamble(path)):
+        start = file.read(max(map(len, rdb.MAGIC)))
+    is_named = path.suffix in SUFFIXES and (not start or start.startswith((b"#", *rdb.MAGIC)))
+    if not (is_named or start.startswith(STARTS) or _has_preamble(path)):
         return None
     return AppendOnlyFiles(path, (path,), f"file {shlex.quote(path.name)} seq 1 type b\n")
 

@@ -3,10 +3,9 @@
 import os
 import re
 import shutil
-import tarfile
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -36,21 +35,6 @@ UNSAVED = (
 )
 NEXT_SNAPSHOT = re.compile(rb"\xff(?:.{8})?(?:REDIS00\d\d|VALKEY\d{3})[\xfa-\xff]", re.DOTALL)
 """The end of a snapshot, since RDB version 5 with a checksum, and the start of another."""
-TAR = "a tar archive", "tar -xf"
-PACKED = {
-    b"PK\x03\x04": ("a zip archive", "unzip"),
-    b"7z\xbc\xaf\x27\x1c": ("a 7z archive", "7z x"),
-    b"Rar!\x1a\x07": ("a RAR archive", "unrar x"),
-    b"\x28\xb5\x2f\xfd": ("compressed with zstd", "zstd -d"),
-    b"\x50\x2a\x4d\x18": ("compressed with zstd", "zstd -d"),  # pzstd
-    b"\x04\x22\x4d\x18": ("compressed with lz4", "lz4 -d"),
-    b"\x02\x21\x4c\x18": ("compressed with lz4", "lz4 -d"),  # its legacy format
-    b"\x89LZO\x00": ("compressed with lzop", "lzop -d"),
-    b"LZIP": ("compressed with lzip", "lzip -d"),
-    b"\x5d\x00\x00": ("compressed with lzma", "unlzma"),
-    b"\x1f\x9d": ("compressed with compress", "gzip -d"),
-}
-"""The formats that the operator has to unpack, by their first bytes, each with its command."""
 TEMPORARY_PLACES = ("/tmp", "/var/tmp")  # noqa: S108 - the names are random
 """The first is often small, or takes memory."""
 NEWER_S = 60
@@ -83,7 +67,6 @@ def opened(path: Path, key: encryption.Key) -> Iterator[Source]:
             encryption.decrypt(path, plain := Path(folder, f"decrypted{suffix}"), key)
         if plain.is_file():
             plain = _unpacked(plain, Path(folder, f"unpacked{suffix}"), path)
-            _refuse_archive(plain, path)
         found = append_only.read(plain) or _snapshot(plain, path)
         yield found if plain == path else replace(found, origin=path)
 
@@ -117,27 +100,12 @@ def _unpacked(path: Path, target: Path, given: Path) -> Path:
     return target
 
 
-def _refuse_archive(path: Path, given: Path) -> None:
-    """Refuse an archive or an unsupported compression, with the command that unpacks it."""
-    with path.open("rb") as file:
-        header = file.read(tarfile.BLOCKSIZE)
-    found = next((found for start, found in PACKED.items() if header.startswith(start)), None)
-    with suppress(tarfile.HeaderError):
-        tarfile.TarInfo.frombuf(header, "utf-8", "replace")
-        found = TAR
-    if found:
-        kind, program = found
-        raise RedisHaError(
-            f"{given} is {kind}",
-            fix=f"unpack it with `{program}`, then pass its {append_only.FOLDER} or its snapshot",
-        )
-
-
 def _snapshot(path: Path, given: Path) -> BackupFile:
     if not _start(path).startswith(rdb.MAGIC):
         raise RedisHaError(
             f"{given} is neither a Redis snapshot (RDB) nor an append-only file",
-            fix="pass such a file, plain or compressed with gzip, bzip2 or xz",
+            fix="pass such a file, plain or compressed with gzip, bzip2 or xz, or an "
+            f"{append_only.FOLDER}; unpack any other format or archive first",
         )
     with mapped(path) as content:
         if NEXT_SNAPSHOT.search(content):

@@ -7,14 +7,13 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from itertools import product
 from pathlib import Path
 from typing import Any
 
 from redis_ha import input_files
 from redis_ha.cli.output import masked, note
 from redis_ha.cluster.judging import existing
-from redis_ha.errors import RedisHaError, WrongPassword
+from redis_ha.errors import RedisHaError
 from redis_ha.secrets import Secrets
 
 ROLES = ("redis", "sentinel")
@@ -45,7 +44,7 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
     sentinels = [existing.Endpoint.read(text) for text in servers["sentinels"].split(",")]
     users = {"redis": servers["user"], "sentinel": servers["sentinel_user"]}
     file, tls = servers["password_file"], tls_context(servers)
-    passwords, *others = read_passwords(file)
+    passwords = read_passwords(file)
     while True:
         login = existing.ExistingLogin(Secrets(passwords), users, tls)
         try:
@@ -57,10 +56,6 @@ def _found(servers: Mapping[str, Any]) -> existing.ExistingSet:
                 problem = f"asks for a password: put it on line {line} of {file}"
                 raise RedisHaError(problem, server=error.diagnosis.server) from None
             passwords[error.role] = ask_password(error.diagnosis.server, users[error.role])
-        except WrongPassword:
-            if not others:
-                raise
-            passwords = others.pop(0)
 
 
 def ask_password(server: str, user: str, variables: str = VARIABLES) -> str:
@@ -77,17 +72,16 @@ def ask_password(server: str, user: str, variables: str = VARIABLES) -> str:
     )
 
 
-def read_passwords(path: str) -> list[dict[str, str]]:
-    """Return the passwords in a file in each possible spelling, or else from variables.
+def read_passwords(path: str) -> dict[str, str]:
+    """Return the passwords by role, from a file or else from variables.
 
     Raises:
         RedisHaError: others can read the file, or it cannot be read.
     """
     if not path:
-        return [{role: os.environ.get(f"REDIS_HA_{role.upper()}_PASSWORD", "") for role in ROLES}]
-    lines = f"{input_files.read_text(Path(path).expanduser(), input_files.PASSWORDS)}\n".split("\n")
-    pairs = product(*map(input_files.spellings, lines[: len(ROLES)]))
-    return [dict(zip(ROLES, pair, strict=True)) for pair in pairs]
+        return {role: os.environ.get(f"REDIS_HA_{role.upper()}_PASSWORD", "") for role in ROLES}
+    lines = input_files.read_passwords(Path(path).expanduser(), len(ROLES))
+    return dict(zip(ROLES, lines, strict=True))
 
 
 def tls_context(servers: Mapping[str, Any]) -> ssl.SSLContext | None:

@@ -106,7 +106,7 @@ def memory(
 def _fill(environment: Environment, size: str, *, json: bool) -> None:
     from redis_ha.memory import fill as memory_fill
 
-    size_bytes = memory_fill.parse_size(size)
+    size_bytes = memory_fill.chosen_size(size)
     with environment.changing(), output.spinner("writing") as log:
         result = memory_fill.fill(environment, size_bytes, log)
     if json:

@@ -84,6 +84,8 @@ def provision(
     lines = list(change.lines)
     if change.renamed and (save or plan or not check):
         raise NotApplicable(f"{'; '.join(lines)}: run `{CMD} up` to apply this")
+    if not change.renamed:
+        environment.require_created()
     steps = output.Steps(listed=check, verbose=verbose)
     announce_gap = partial(unfinished_undo.confirm, environment, yes=yes or check)
     make_plan = partial(
@@ -265,6 +267,7 @@ def _show_vendor_diff(environment: Environment, node: str, *, json: bool) -> Non
     if not nodes:
         raise NotApplicable(f"--vendor: {node} runs neither Redis nor Sentinel")
     environment.require_up(*(server.name for server in nodes))
+    environment.without(environment.nodes.keys() - {one.name for one in nodes}).require_created()
     diffs = vendor_diff.compare(environment, nodes)
     if json:
         print_json({"files": [*map(asdict, diffs)]})
@@ -281,6 +284,7 @@ def _show_drift(environment: Environment, node: str, *, json: bool, verbose: boo
     from redis_ha.operations import drift
     from redis_ha.provision import application_servers
 
+    environment.require_created()
     report = drift.examine(environment).without(environment.nodes.keys() - {node} if node else ())
     if json:
         print_json(report.as_json())

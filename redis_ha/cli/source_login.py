@@ -26,21 +26,19 @@ def log_in(
         environment.provider.log_in()
         environment.provider.reach_through(replication.first_node(environment).name, address.host)
     file = record.password_file
-    passwords = [pair["redis"] for pair in existing.read_passwords(file)] if file else [variable]
-    candidates = [Source(address, password, tls) for password in passwords]
+    source = Source(address, existing.read_passwords(file)["redis"] if file else variable, tls)
     try:
-        return _with_password(candidates, may_ask=may_ask)
+        return _with_password(source, may_ask=may_ask)
     except Unreachable:
         if record.is_promoted:
-            return candidates[0]
+            return source
         checks.require_scheme(address)
         raise
 
 
-def _with_password(candidates: list[Source], *, may_ask: bool) -> Source:
-    for source in candidates:
-        if source.accepts_login():
-            return source
+def _with_password(source: Source, *, may_ask: bool) -> Source:
+    if source.accepts_login():
+        return source
     address, tls = source.address, source.tls
     if may_ask and not source.password:
         source = Source(address, existing.ask_password(SOURCE, address.user, VARIABLE), tls)

@@ -6,8 +6,8 @@ from redis_ha.cluster.reading import config_file
 from redis_ha.cluster.state import Snapshot
 from redis_ha.finding import Finding, Severity
 from redis_ha.provision import buffers
-from redis_ha.roles.redis import BACKLOG_SIZE, Redis, as_size
-from redis_ha.text import MIB
+from redis_ha.roles.redis import BACKLOG_SIZE, Redis
+from redis_ha.text import MIB, as_size
 
 SYNC_BYTES_PER_S = 50 * MIB
 """How much memory a full sync copies, with its snapshot and its load, on an idle machine."""

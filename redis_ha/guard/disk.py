@@ -43,8 +43,14 @@ MARK_BEGIN = b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"
 MARK = re.compile(
     re.escape(MARK_BEGIN) + rb"\$\d+\r\n" + re.escape(f"{CODE}\r\n".encode()) % rb"([\w.-]+)"
 )
-ENTRY = re.compile(r"""^file ("(?:[^"\\]|\\.)*"|[^\s"']\S*) seq (\d+) type ([bih])""", re.MULTILINE)
+ENTRY = re.compile(
+    r"""^file ("(?:[^"\\\0]|\\(?!x00).)*"|[^\s"'\0][^\s\0]*) seq ([0-9]{1,19}) type ([bih])""",
+    re.MULTILINE,
+)
 """A manifest line: a base file, an incremental file, or a file that Redis will delete."""
+ESCAPE = re.compile(rb"\\(?:x([0-9a-fA-F]{2})|(.))")
+CONTROLS = {b"n": b"\n", b"r": b"\r", b"t": b"\t", b"b": b"\b", b"a": b"\a"}
+"""Redis reads any other character after a backslash as itself."""
 CHUNK_BYTES = 1 << 18
 """How much of a file is searched between two heartbeats. A search also blocks all threads."""
 Settings = Mapping[str, str]
@@ -135,7 +141,12 @@ def _unquoted(name: str) -> str:
     """Decode a file name from a manifest. Redis quotes special bytes with C-style escapes."""
     if not name.startswith('"'):
         return name
-    return os.fsdecode(name[1:-1].encode().decode("unicode_escape").encode("latin-1"))
+    return os.fsdecode(ESCAPE.sub(_unescaped, os.fsencode(name[1:-1])))
+
+
+def _unescaped(escape: re.Match[bytes]) -> bytes:
+    digits, character = escape.groups()
+    return bytes([int(digits, 16)]) if digits else CONTROLS.get(character, character)
 
 
 def _marks(paths: list[Path], beat: Callable[[], None]) -> Iterator[tuple[Mark | None, int]]:

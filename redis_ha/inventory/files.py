@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import reduce
+from os.path import realpath
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -14,7 +15,7 @@ from pydantic import Field
 from redis_ha import input_files, migrations
 from redis_ha.errors import InventoryError
 from redis_ha.places import PROJECT, WORKSPACE
-from redis_ha.text import MAX_ERRORS, Loc, Problem, did_you_mean
+from redis_ha.text import Loc, Problem, did_you_mean, key_path
 from redis_ha.values import Name, table
 
 Document = dict[str, Any]
@@ -23,59 +24,17 @@ MAX_FILES = 32
 MAX_NODES = 500
 MAX_VALUES = 5000
 """The most keys and items of lists in an inventory, with those that it extends."""
-LINE_NUMBER = re.compile(r"at line (\d+), column")
-STATEMENT = re.compile(r"\s*[^\s\[\]#][^\[{]*$")
-"""A key with a value in one line, which can be removed without an effect on other lines."""
+MAX_DEPTH = 64
+"""The most levels of tables and lists."""
+DEEP_KEY = re.compile(
+    rf"""(?:\.[ \t]*(?:[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*')[ \t]*){{{MAX_DEPTH}}}"""
+)
+"""A key with too many parts. The parser's memory grows with the square of their number."""
+TOO_DEEP = f"an inventory has at most {MAX_DEPTH} levels of tables and lists"
+MAX_BITS = 64
+"""The size of an integer in TOML."""
 NODE_HEADER = "each node begins with the line `[[nodes]]`"
-CAUSES = {
-    r"\s*\[\s*nodes\s*\]": NODE_HEADER,
-    r"\s*```": "this line is Markdown, not TOML",
-    r".*[“”„‟‘’‚‛«»]": "quotation marks are `\"` or `'`, not typographic ones",
-    r".*[\u00a0\u2007\u202f\u200b]": "it contains a no-break space",
-    r"\s*[\w.\"'-]+\s*:": "`=` separates a key from its value, not `:`",
-    r"[^=]*=\s*(?i:yes|no|on|off|true|false)\s*(#|$)": "write `true` or `false`",
-    r"[^=]*=\s*0\d": "a number must not begin with 0",
-    r"[^=]*=[^#]*[,;]\s*(#|$)": "a line must not end with `,` or `;`",
-    r'[^=]*=\s*"[^"]*\\': "text with a backslash needs single quotes",
-    r"[^=]*=\s*[^\s\"'\[{#]": "text needs quotation marks",
-}
-"""Explanations of common syntax errors by the pattern of the line; the first match is used."""
-REPEATS = {
-    "Cannot declare": "the file has this table already; move these keys to the existing one",
-    "Cannot overwrite a value": "the file sets this already; change the existing line instead",
-}
-"""Advice for a table or a key that occurs twice, by the start of the parser's message."""
-
-
-def _explained(error: str, line: str) -> str:
-    """Return a syntax error with its likely cause."""
-    causes = [cause for pattern, cause in CAUSES.items() if re.match(pattern, line)]
-    if NODE_HEADER not in causes:
-        causes = [fix for start, fix in REPEATS.items() if error.startswith(start)] or causes
-    return ": ".join([error, *causes[:1]])
-
-
-def parse_document(text: str) -> tuple[Document, tuple[str, ...]]:
-    """Return the data and the syntax errors of a text; lines with an error are skipped.
-
-    Raises:
-        ValueError: a number has more digits than Python reads.
-        RecursionError: the nesting of lists or tables is too deep.
-    """
-    lines, errors = text.split("\n"), list[str]()
-    while len(errors) < MAX_ERRORS:
-        try:
-            # The extra line end gives an error in the last line a line number.
-            return tomllib.loads("\n".join([*lines, ""])), tuple(errors)
-        except tomllib.TOMLDecodeError as error:
-            match = LINE_NUMBER.search(str(error))
-            number = int(match[1]) - 1 if match else len(lines)
-            line = lines[number] if number < len(lines) else ""
-            errors.append(_explained(str(error), line))
-            if not STATEMENT.match(line):
-                break
-            lines[number] = ""
-    return {}, tuple(errors)
+SYNTAX = "a line has the form `key = value`, with text in straight quotation marks"
 
 
 INVENTORIES = WORKSPACE / "inventories"
@@ -107,8 +66,7 @@ class Source:
     """The unchecked content of one file.
 
     Args:
-        errors: syntax errors and duplicate directives, which `data` does not have, and the reason
-            why the extended inventory cannot be read.
+        errors: duplicate directives, and the reason why the extended inventory cannot be read.
     """
 
     path: Path
@@ -166,12 +124,26 @@ def _check_size(sources: Sequence[Source]) -> None:
     lists = (source.data.get(NODES) for source in sources)
     if any(isinstance(nodes, list) and len(nodes) > MAX_NODES for nodes in lists):
         raise InventoryError(f"{sources[0].path}: an inventory has at most {MAX_NODES} nodes")
-    values: list[Any] = [source.data for source in sources]
-    for value in values:  # it grows by the content of each table and list
-        if isinstance(value, dict | list):
-            values += value.values() if isinstance(value, dict) else value
-    if len(values) > MAX_VALUES:
-        raise InventoryError(f"{sources[0].path}: an inventory has at most {MAX_VALUES} values")
+    count = 0
+    for source in sources:
+        for loc, value in nested_values(source.data):
+            count += 1
+            if count > MAX_VALUES:
+                problem = f"an inventory has at most {MAX_VALUES} values"
+                raise InventoryError(f"{sources[0].path}: {problem}")
+            if len(loc) > MAX_DEPTH:
+                raise InventoryError(f"{source.path}: {TOO_DEEP}")
+            if isinstance(value, int) and value.bit_length() > MAX_BITS:
+                problem = f"a number has at most {MAX_BITS} bits"
+                raise InventoryError(f"{source.path}: {key_path(loc)}: {problem}")
+
+
+def nested_values(value: Any, loc: Loc = ()) -> Iterator[tuple[Loc, Any]]:
+    """Yield a value, and then all values inside it, each with its place."""
+    yield loc, value
+    if isinstance(value, dict | list):
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from nested_values(item, (*loc, key))
 
 
 def _read_base(sources: Sequence[Source]) -> Source:
@@ -184,7 +156,7 @@ def _read_base(sources: Sequence[Source]) -> Source:
     if len(sources) == MAX_FILES:
         raise InventoryError(f"at most {MAX_FILES} inventories can extend each other")
     path = _inventory_path(last.extends, last.path.parent)
-    if path.resolve() in [source.path.resolve() for source in sources]:
+    if realpath(path) in [realpath(source.path) for source in sources]:
         raise InventoryError(f"circular: `{last.extends}` extends this inventory")
     base = _read_source(path)
     if base.errors:
@@ -212,10 +184,7 @@ def _inventory_files() -> Iterator[Path]:
 
 def _read_source(path: Path) -> Source:
     try:
-        data, syntax_errors = parse_document(input_files.read_text(path, input_files.INVENTORY))
-        errors = [f"not valid TOML: {error}" for error in syntax_errors]
-        data = migrations.INVENTORY.migrated(data)
-        return Source(path, _lower_directives(data), (*errors, *_duplicate_directives(data)))
+        text = input_files.read_text(path, input_files.INVENTORY)
     except input_files.Unreadable as error:
         if not error.is_missing:
             raise InventoryError(error) from None
@@ -224,12 +193,21 @@ def _read_source(path: Path) -> Source:
             f"{path}: no such inventory{did_you_mean(path.stem, names)}; "
             f"there are {', '.join(names)}"
         ) from None
+    data = migrations.INVENTORY.migrated(_parse(path, text))
+    return Source(path, _lower_directives(data), tuple(_duplicate_directives(data)))
+
+
+def _parse(path: Path, text: str) -> Document:
+    if DEEP_KEY.search(text):
+        raise InventoryError(f"{path}: {TOO_DEEP}")
+    try:
+        return tomllib.loads(f"{text}\n")  # so that an error in the last line has its number
     except RecursionError:
-        raise InventoryError(
-            f"{path}: not valid TOML: lists or tables are nested too deeply"
-        ) from None
-    except ValueError as error:  # a number with too many digits for Python
-        raise InventoryError(f"{path}: not valid TOML: {error}") from None
+        raise InventoryError(f"{path}: {TOO_DEEP}") from None
+    except ValueError as error:
+        # Other messages name their cause, such as a table that occurs twice.
+        fix = SYNTAX if str(error).startswith(("Expected", "Invalid")) else ""
+        raise InventoryError(f"{path}: not valid TOML: {error}", fix=fix) from None
 
 
 def _directives(value: Any) -> Document:

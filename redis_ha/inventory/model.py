@@ -1,6 +1,5 @@
 """The classes of a loaded inventory and the checks of its consistency."""
 
-import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -320,11 +319,11 @@ def _instance_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
 
 
 def _as_contradiction(item: Contradiction | str) -> Contradiction:
-    """Read the form `KEY: PROBLEM` of external roles; it needs the keys that it mentions."""
+    """Read the form `KEY: PROBLEM` of external roles."""
     if isinstance(item, Contradiction):
         return item
     key, _, problem = item.partition(": ")
-    return Contradiction(key, problem, tuple(re.findall(r"\w+\.[\w.]+", problem)))
+    return Contradiction(key, problem)
 
 
 def _duplicate_ports(inventory: Inventory, node: NodeSpec) -> Iterator[Contradiction]:

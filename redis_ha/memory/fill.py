@@ -15,7 +15,7 @@ from redis_ha.cluster.reading.redis_replies import memory_counted
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, no_log
-from redis_ha.text import MIB
+from redis_ha.text import MIB, parse_size
 from redis_ha.values import TextPattern
 from redis_ha.wait import DAY_S
 
@@ -60,16 +60,15 @@ class FillResult:
     bytes: int
 
 
-def parse_size(text: str) -> int:
-    """Return the bytes of a size such as `100mb`.
+def chosen_size(size: str) -> int:
+    """Return the bytes of the option `--fill`.
 
     Raises:
         RedisHaError: it is not a size.
     """
-    if not re.fullmatch(SIZE.pattern, text):
-        raise RedisHaError(f"--fill: takes {SIZE.words}, not `{text}`")
-    number, unit = re.fullmatch(r"(\d+)(\w*)", text).groups()  # type: ignore[union-attr]
-    return int(number) * {"": 1, "mb": MIB, "gb": 1024 * MIB}[unit]
+    if not re.fullmatch(SIZE.pattern, size):
+        raise RedisHaError(f"--fill: takes {SIZE.words}, not `{size}`")
+    return parse_size(size) or 0
 
 
 def fill(environment: Environment, size: int, tell: Log = no_log) -> FillResult:

@@ -10,7 +10,7 @@ from redis_ha.cluster.reading import redis_replies
 from redis_ha.doctor.eviction import serves_queue
 from redis_ha.memory.scan import Key, PurposeMemory
 from redis_ha.providers import EXISTING
-from redis_ha.text import MIB
+from redis_ha.text import MIB, as_size, mib
 
 ROOMY = 0.75
 """Share of `maxmemory` for today's data, which can then grow by a third."""
@@ -219,15 +219,5 @@ def memory_verdict(memory: Memory) -> str:
     better = recommend(memory)
     setting = "maxmemory" if memory.provider == EXISTING else "redis.maxmemory"
     if better.maxmemory > server.maxmemory:
-        return f"{used}; `{setting}` should be {with_unit(better.maxmemory)}"
+        return f"{used}; `{setting}` should be {as_size(better.maxmemory)}"
     return f"{used}; `{setting}` is enough"
-
-
-def mib(size: float) -> str:
-    """Return a size for display."""
-    return f"{size / MIB:,.1f} MiB"
-
-
-def with_unit(size: int) -> str:
-    """Return a size as it is written in inventories."""
-    return f"{size // MIB}mb"

@@ -7,10 +7,10 @@ from typing import Any
 from redis_ha.doctor.eviction import FILLING_SHARE, NAMED_SET, Contents, policy_findings
 from redis_ha.finding import Finding, Severity
 from redis_ha.memory.key_patterns import BACKEND, BY_ENTRY, CACHE, ENTRIES, FRONTEND, SESSIONS
-from redis_ha.memory.model import NOT_KEYS, Memory, memory_verdict, mib, recommend, with_unit
+from redis_ha.memory.model import NOT_KEYS, Memory, memory_verdict, recommend
 from redis_ha.memory.scan import PurposeMemory
 from redis_ha.places import CMD
-from redis_ha.text import MIB
+from redis_ha.text import MIB, as_size, mib
 
 TOO_FIXED = 0.75
 """If this share of `maxmemory` cannot be evicted, caches have no room and writes soon fail."""
@@ -40,14 +40,14 @@ def _limit_finding(memory: Memory) -> Iterator[Finding]:
     if not most:
         now = f"no limit, {mib(limits.counted)} in use"
         why = f"without a limit Redis may use all memory of the machine; {better.why}"
-        yield Finding("maxmemory", Severity.RISKY, now, with_unit(better.maxmemory), why)
+        yield Finding("maxmemory", Severity.RISKY, now, as_size(better.maxmemory), why)
     elif fixed >= TOO_FIXED * most:
         now = f"{mib(fixed)} of {mib(most)} can never be evicted ({limits.policy})"
         why = "little is left for caches; when that is used up, Redis refuses writes (OOM)"
-        yield Finding("maxmemory", Severity.WRONG, now, with_unit(better.maxmemory), why)
+        yield Finding("maxmemory", Severity.WRONG, now, as_size(better.maxmemory), why)
     elif better.maxmemory > most:
         now = f"{mib(limits.counted)} of {mib(most)} in use"
-        yield Finding("maxmemory", Severity.RISKY, now, with_unit(better.maxmemory), better.why)
+        yield Finding("maxmemory", Severity.RISKY, now, as_size(better.maxmemory), better.why)
 
 
 def _lifetime_finding(memory: Memory) -> Iterator[Finding]:

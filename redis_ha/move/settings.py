@@ -11,9 +11,9 @@ from redis_ha.cluster.reading import config_file
 from redis_ha.inventory import Inventory
 from redis_ha.move.source import Info, Source, data_bytes
 from redis_ha.provision.files import planned_texts
-from redis_ha.roles.redis import BACKLOG, REDIS_KEYS, as_size
+from redis_ha.roles.redis import BACKLOG, REDIS_KEYS
 from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.text import MIB, printable
+from redis_ha.text import MIB, as_size, printable
 
 LIMIT, POLICY, BUFFERS = "maxmemory", "maxmemory-policy", "client-output-buffer-limit"
 SCOPES = ("noeviction", "volatile", "allkeys")

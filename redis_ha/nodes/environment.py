@@ -293,6 +293,17 @@ class Environment:
         if not names:
             self.require_own()
 
+    def require_created(self) -> None:
+        """Check that each local node has its folder.
+
+        Raises:
+            Unreachable: one is new in the inventory.
+        """
+        local = (node for node in self.nodes.values() if not node.is_machine)
+        if names := [node.name for node in local if not Path(node.path("/")).exists()]:
+            problem = f"not created yet: {', '.join(names)}"
+            raise Unreachable(problem, fix=f"run `{CMD} up`")
+
     def require_own(self, *, is_current: bool = False) -> None:
         """Check that this state folder can read the servers of existing machines.
 

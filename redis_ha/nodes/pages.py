@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from html import unescape
+from html.parser import HTMLParser
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urljoin, urlsplit
@@ -65,7 +65,6 @@ def wait_for_page(environment: Environment, url: str, what: str, timeout_s: floa
 
 FIRST_PAGE_S = 60
 """The timeout for the first page with empty caches."""
-LINK = re.compile(r"""<a\s[^>]*?href=["']([^"'#?]+)""")
 FILE_PATH = re.compile(r"/(?:fileadmin|_assets|typo3|typo3temp|uploads)/|\.(?!html)\w+$")
 """The paths of files and of the backend."""
 MAX_PAGES = 20
@@ -94,11 +93,26 @@ def linked_pages(root: str, read: Callable[[str], str | None]) -> tuple[str, ...
     return tuple(pages)
 
 
+class _Links(HTMLParser):
+    """Collects the targets of a page's links."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.targets: list[str] = []
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        if tag == "a" and (target := dict(attrs).get("href")):
+            self.targets.append(target)
+
+
 def _links(page: str, html: str) -> Iterator[str]:
     """Yield the paths of the links to pages of the same site."""
-    for link in LINK.findall(html):
+    parser = _Links()
+    with suppress(AssertionError):  # Python raises it for an unknown section such as `<![x`
+        parser.feed(html)
+    for link in parser.targets:
         with suppress(ValueError):  # not a URL
-            url = urlsplit(urljoin(page, unescape(link)))
+            url = urlsplit(urljoin(page, link))
             if url.netloc == urlsplit(page).netloc and not FILE_PATH.search(url.path):
                 yield encoded(f"/{url.path.lstrip('/')}")  # after `//` comes a host
 

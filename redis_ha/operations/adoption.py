@@ -28,10 +28,10 @@ from redis_ha.providers import HOSTS, Choice, Log
 from redis_ha.provision import files
 from redis_ha.roles.adopted import Adopted
 from redis_ha.roles.redis import NAME as REDIS
-from redis_ha.roles.redis import as_size
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import REBOOT
 from redis_ha.roles.users import DEFAULT
+from redis_ha.text import as_size
 
 Value = TypeVar("Value")
 Tables = dict[str, dict[str, Any]]

@@ -5,9 +5,11 @@ import os
 import pwd
 import re
 import socket
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from hashlib import sha256
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -96,7 +98,8 @@ def find_engine() -> Engine:
         problem = f"the Docker engine of this user is not on this machine ({address})"
         return Engine(path, problem, _local_engine_fix())
     try:
-        if b"200 OK" in _get(path, "/_ping"):
+        is_ok, _ = _get(path, "/_ping")
+        if is_ok:
             return Engine(path, *_network_problem(path))
     except PermissionError:
         return _permission_problem(path)
@@ -115,7 +118,7 @@ def _local_engine_fix() -> str:
 def _network_problem(path: Path) -> tuple[str, str] | tuple[()]:
     """Return why this machine cannot reach the addresses of containers, with the fix."""
     try:
-        info = _parse_object(_get(path, "/info").partition(b"\r\n\r\n")[2])
+        info = _parse_object(_get(path, "/info")[1])
     except OSError:
         return ()
     if DESKTOP in str(info.get("OperatingSystem", "")):
@@ -136,11 +139,10 @@ def list_containers(label: str) -> list[dict[str, Any]]:
     filters = quote(json.dumps({"label": [label]}))
     path = Path(context_address().removeprefix(UNIX))
     try:
-        answer = _get(path, f"/containers/json?all=1&filters={filters}", LIST_TIMEOUT_S)
+        is_ok, body = _get(path, f"/containers/json?all=1&filters={filters}", LIST_TIMEOUT_S)
     except OSError as error:
         raise engine_error(error.strerror or str(error)) from None
-    head, _, body = answer.partition(b"\r\n\r\n")
-    if b" 200 " not in head:
+    if not is_ok:
         raise engine_error(str(_parse_object(body).get("message", "no list of containers")))
     containers: list[dict[str, Any]] = json.loads(body)
     return containers
@@ -153,13 +155,22 @@ def engine_error(reason: str) -> ProviderError:
     return ProviderError(f"{problem if engine.answers else engine.refusal}; {WITHOUT_DOCKER}")
 
 
-def _get(path: Path, resource: str, timeout_s: float = TIMEOUT_S) -> bytes:
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as client:
-        client.settimeout(timeout_s)
-        client.connect(str(path))
-        client.sendall(f"GET {resource} HTTP/1.0\r\n\r\n".encode())
-        with client.makefile("rb") as response:
-            return response.read()
+def _get(path: Path, resource: str, timeout_s: float = TIMEOUT_S) -> tuple[bool, bytes]:
+    """Return whether a request has succeeded, and the body of the response.
+
+    Raises:
+        OSError: there is no response.
+    """
+    with closing(HTTPConnection("docker")) as connection:
+        connection.sock = socket.socket(socket.AF_UNIX)
+        connection.sock.settimeout(timeout_s)
+        connection.sock.connect(str(path))
+        try:
+            connection.request("GET", resource)
+            with connection.getresponse() as response:
+                return response.status == HTTPStatus.OK, response.read()
+        except HTTPException:
+            raise OSError("its response is not valid HTTP") from None
 
 
 def compose_problem() -> str | None:

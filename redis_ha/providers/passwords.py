@@ -27,12 +27,6 @@ class Passwords:
         self._settings, self._lock = settings, Lock()
         self._known: dict[str, str] = {}
 
-    def spellings(self, key: str, purpose: str) -> tuple[str, ...]:
-        """Return the variants to try: a password from a file is also tried stripped. See `get`."""
-        password = self.get(key, purpose)
-        is_file = getattr(self._settings, key).startswith("file:")
-        return input_files.spellings(password) if is_file else (password,)
-
     def get(self, key: str, purpose: str) -> str:
         """Return a password exactly as its source provides it.
 
@@ -78,7 +72,7 @@ def _ask(key: str, purpose: str) -> str:
 
 def _from_file(name: str) -> str:
     """Return the first line of a file that only this user can read."""
-    return input_files.read_text(Path(name).expanduser(), input_files.PASSWORDS).partition("\n")[0]
+    return input_files.read_passwords(Path(name).expanduser(), 1)[0]
 
 
 def _from_command(command: str) -> str:

@@ -79,14 +79,14 @@ class _Login:
             fix = f"add yours to the authorized keys of {ssh.user}, or name another `hosts.key`"
             reason = "; ".join(self._unusable) or f"no key is accepted: {fix}"
             raise AuthenticationException(reason)
-        for password in self._passwords("password", ssh.place):
+        if password := self._password("password", ssh.place):
             with suppress(AuthenticationException):
                 transport.auth_password(ssh.user, password)
                 return
         raise AuthenticationException("the password is refused")
 
-    def _passwords(self, key: str, purpose: str) -> tuple[str, ...]:
-        return self._ssh.passwords.spellings(key, purpose) if self._ssh.passwords else ()
+    def _password(self, key: str, purpose: str) -> str | None:
+        return self._ssh.passwords.get(key, purpose) if self._ssh.passwords else None
 
     def _keys(self, in_agent: Sequence[PKey]) -> Iterator[PKey]:
         """Yield configured keys first, because servers limit attempts; encrypted keys come last."""
@@ -106,11 +106,11 @@ class _Login:
         if not self._config.only_keys:
             yield from (key for key in in_agent if key.asbytes() not in files.values())
         for path in encrypted:
-            yield from self._from_file(path, *self._passwords("passphrase", str(path)))
+            yield from self._from_file(path, self._password("passphrase", str(path)))
 
-    def _from_file(self, path: Path, *passphrases: str) -> Iterator[PKey]:
+    def _from_file(self, path: Path, passphrase: str | None = None) -> Iterator[PKey]:
         try:
-            key = _load_key(path, *passphrases)
+            key = _load_key(path, passphrase)
         except PasswordRequiredException:
             raise
         except SSHException as error:
@@ -157,8 +157,8 @@ def _public_key(path: Path) -> bytes | None:
     return None
 
 
-def _load_key(path: Path, passphrase: str | None = None, *others: str) -> PKey:
-    """Return the private key in a file, with the first passphrase that fits.
+def _load_key(path: Path, passphrase: str | None = None) -> PKey:
+    """Return the private key in a file.
 
     Raises:
         PasswordRequiredException: it needs a passphrase.
@@ -177,8 +177,6 @@ def _load_key(path: Path, passphrase: str | None = None, *others: str) -> PKey:
             raise
         except (SSHException, ValueError, IndexError):
             continue
-    if others:
-        return _load_key(path, *others)
     if passphrase:
         raise SSHException(f"{path}: wrong passphrase")
     in_agent = "; a key of a hardware token or a public key works once `ssh-add -l` lists it"

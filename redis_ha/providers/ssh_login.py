@@ -151,8 +151,7 @@ class Session:
             raise SudoUnusable(f"sudo needs a terminal (`requiretty`): {fix}")
         if status == NOT_FOUND:
             raise SudoUnusable("sudo is not installed: install it, or log in as root")
-        *first, last = self._ssh.passwords.spellings("sudo_password", f"sudo on {self._ssh.place}")
-        return next(filter(self._sudo_accepts, first), last)
+        return self._ssh.passwords.get("sudo_password", f"sudo on {self._ssh.place}")
 
     @cached_property
     def missing_programs(self) -> list[str]:
@@ -162,13 +161,6 @@ class Session:
             channel.exec_command(shlex.join(("sh", "-c", test, "sh", *REQUIRED_PROGRAMS)))
             output = channel.makefile("rb").read().decode(errors="replace").splitlines()
         return [name for name in REQUIRED_PROGRAMS if f"missing {name}" in output]
-
-    def _sudo_accepts(self, password: str) -> bool:
-        with self.transport().open_session() as channel:
-            channel.exec_command("sudo -S -p '' true")
-            channel.sendall(f"{password}\n".encode())
-            channel.shutdown_write()
-            return channel.recv_exit_status() == 0
 
     @contextmanager
     def free_channel(self) -> Iterator[None]:

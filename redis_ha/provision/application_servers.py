@@ -11,11 +11,11 @@ from contextlib import suppress
 
 from pydantic import TypeAdapter, ValidationError
 
-from redis_ha import roles
+from redis_ha import migrations, roles
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, NotApplicable
+from redis_ha.errors import CheckFailed, NotApplicable, UnreadableRecord
 from redis_ha.inventory import Inventory
-from redis_ha.inventory.load import applied_text, restore_inventory
+from redis_ha.inventory import applied as applied_inventory
 from redis_ha.nodes import Node, identity, read_from_all, write_file
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
@@ -94,11 +94,23 @@ def require_no_lockout(environment: Environment, change: str = "") -> None:
     lockouts: dict[str, list[str]] = defaultdict(list)
     for node in nodes:
         if (place := records.place(node.spec)) in installed:
-            known = restore_inventory(applied, behind.get(place, "")) or applied
+            known = _known_inventory(node, applied, behind.get(place))
             if reason := change or next(_lockouts(environment, known), ""):
                 lockouts[reason].append(node.name)
     for reason, names in lockouts.items():
         raise lockout(reason, names)
+
+
+def _known_inventory(node: Node, applied: Inventory, text: str | None) -> Inventory:
+    """Return the inventory that an application server has, given its entry in `BEHIND`."""
+    try:
+        return applied if text is None else applied_inventory.parse(applied, text)
+    except migrations.UNREADABLE as error:
+        raise UnreadableRecord(
+            f"the record of what {node.name} has installed {migrations.cause(error)}",
+            fix="repeat the command when that machine is back; if it is gone for good, remove it "
+            "from the inventory",
+        ) from None
 
 
 def record_behind(environment: Environment) -> None:
@@ -106,7 +118,9 @@ def record_behind(environment: Environment) -> None:
     nodes = _application_servers(environment.whole)
     if not nodes or not (applied := inventory_changes.last_applied(environment)):
         return
-    if (text := applied_text(applied)) != applied_text(environment.topology):
+    if (text := applied_inventory.as_text(applied)) != applied_inventory.as_text(
+        environment.topology
+    ):
         installed = {*map(records.place, applied.nodes)} & {*nodes}
         _write_behind(environment, dict.fromkeys(installed, text) | _read_behind(environment))
 
@@ -154,11 +168,15 @@ def _application_servers(environment: Environment) -> dict[str, Node]:
 
 
 def _read_behind(environment: Environment) -> dict[str, str]:
-    behind: dict[str, str] = {}
-    for text in read_from_all(environment.server_nodes, BEHIND).values():
-        with suppress(ValidationError):  # the file is missing or damaged
-            behind |= _BEHIND.validate_json(text)
-    return behind
+    """Return the entries of `BEHIND`. If no copy of it is readable, no server's inventory is."""
+    texts = [*filter(None, read_from_all(environment.server_nodes, BEHIND).values())]
+    copies = []
+    for text in texts:
+        with suppress(ValidationError):
+            copies.append(_BEHIND.validate_json(text))
+    if texts and not copies:
+        return dict.fromkeys(_application_servers(environment.whole), "")
+    return {place: text for copy in copies for place, text in copy.items()}
 
 
 def _write_behind(environment: Environment, behind: Mapping[str, str]) -> None:

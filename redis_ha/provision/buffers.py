@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 
 from redis_ha.cluster.reading import config_file
-from redis_ha.roles.redis import BACKLOG_SIZE, Redis, as_size
+from redis_ha.roles.redis import BACKLOG_SIZE, Redis
 from redis_ha.templates import read_source
-from redis_ha.text import MIB
+from redis_ha.text import MIB, as_size
 
 LIMIT = (*config_file.LIMITS, "replica")
 DEFAULT_LIMIT = config_file.LIMIT_DEFAULTS["replica"]

@@ -19,7 +19,7 @@ from redis_ha.drill.evidence import SEVERITY, CheckResult, Evidence, middle, wor
 from redis_ha.drill.history import History
 from redis_ha.drill.record import Drill, FigureValue, Round
 from redis_ha.errors import RedisHaError
-from redis_ha.input_files import TooLarge
+from redis_ha.input_files import TooLarge, require_few_values
 from redis_ha.report import load, model, phrases
 from redis_ha.text import problem_text
 
@@ -293,8 +293,10 @@ def _check_round(recorded: Round, folder: Path) -> Round:
 
 def _read_evidence(recorded: Round, folder: Path) -> Evidence:
     path = _evidence_path(folder, recorded.evidence, "evidence")
+    content = archive.read_packed(path)
+    require_few_values(path, content)
     try:
-        return evidence.from_bytes(archive.read_packed(path))
+        return evidence.from_bytes(content)
     except ValidationError as error:
         raise load.damaged_file(path, problem_text(error, lambda _: [])) from None
 

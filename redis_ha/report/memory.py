@@ -8,13 +8,13 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from redis_ha.memory.model import Memory, mib, recommend
+from redis_ha.memory.model import Memory, recommend
 from redis_ha.memory.scan import PurposeMemory
 from redis_ha.report import load
 from redis_ha.report.charts import CHARACTER, INDENT, Scale, Tick
 from redis_ha.report.load import DrillFile
 from redis_ha.report.model import Table
-from redis_ha.text import KIB, MIB, in_mib, printable, problem_text
+from redis_ha.text import KIB, MIB, in_mib, mib, printable, problem_text
 
 RECORDS = "memory-*.json"
 ROWS = 24

@@ -19,8 +19,8 @@ from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
 from redis_ha.templates import read_source, render
+from redis_ha.text import as_size, parse_size
 from redis_ha.values import (
-    DECIMAL_UNITS,
     Contradiction,
     Directives,
     Natural,
@@ -60,12 +60,6 @@ def _as_text(value: bool | int | str) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     return str(value) or '""'
-
-
-def as_size(size: int) -> str:
-    """Return bytes in the largest unit that divides them."""
-    unit = next(unit for unit in reversed(SIZE_UNITS) if not size % SIZE_UNITS[unit])
-    return f"{size // SIZE_UNITS[unit]}{unit}" if size else "0"
 
 
 def directive_contradictions(
@@ -155,15 +149,12 @@ class Redis:
     @property
     def maxmemory_bytes(self) -> int:
         """Return the memory limit, 0 for none."""
-        number = self.maxmemory.rstrip("kmgb")
-        return int(number) * SIZE_UNITS[self.maxmemory.removeprefix(number)]
+        return parse_size(self.maxmemory) or 0
 
     @property
     def chosen_backlog(self) -> int:
         """Return the bytes of the backlog in `directives`; 0 if it is not set, or is no size."""
-        text = str(self.directives.get(BACKLOG_SIZE, "")).strip("\"' ").lower()
-        size = re.fullmatch(r"([0-9]+)([kmg]?b?)", text)
-        return int(size[1]) * (SIZE_UNITS | DECIMAL_UNITS)[size[2]] if size else 0
+        return parse_size(str(self.directives.get(BACKLOG_SIZE, "")).strip("\"' ")) or 0
 
     @property
     def backlog_bytes(self) -> int:
@@ -235,7 +226,6 @@ ADOPTED_KEYS = {
 }
 """The directives that the inventory of an adopted Redis must not have. It may have `appendfsync`,
 which has more values than the key."""
-SIZE_UNITS = {"": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30}
 BACKLOG, BACKLOG_PARTS = 32 << 20, 8
 """The size of the replication backlog, capped at this fraction (1/N) of `maxmemory`."""
 SMALLEST_BACKLOG = 16 << 10

@@ -11,7 +11,7 @@ from tests.contract.conftest import DEFAULT
 from tests.contract.inv import Inv, run
 
 INVENTORIES = {
-    "unknown key": ("[redis]\n", "[redis]\ncolour = 1\n", "redis.colour: unknown key; a directive"),
+    "unknown key": ("[redis]\n", "[redis]\ncolour = 1\n", "redis.colour: unknown key; valid keys"),
     "unknown table": (
         "[redis]\n",
         "[reddis]\n",

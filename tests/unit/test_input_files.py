@@ -24,6 +24,7 @@ SAVED = {
     "Windows": lambda text: text.replace("\n", "\r\n").encode(),
     "PowerShell": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
     "UTF-16 without a mark": lambda text: text.encode("utf-16-le"),
+    "big-endian with a mark": lambda text: f"\ufeff{text}".encode("utf-16-be"),
     "big-endian": lambda text: text.encode("utf-16-be"),
 }
 SMALL = FileKind("a note", KIB)
@@ -42,7 +43,7 @@ def test_limit_counts_for_pipes_and_after_decompression(tmp_path, monkeypatch):
     (tmp_path / "a.gz").write_bytes(gzip.compress(bytes(SMALL.limit + 1)))
     (tmp_path / "endless").symlink_to("/dev/zero")
     for name in ("a.gz", "endless"):
-        with pytest.raises(TooLarge, match=f"{name}: too large: a note must not exceed 1 KiB$"):
+        with pytest.raises(TooLarge, match=f"{name}: too large: a note must not exceed 1kb$"):
             archive.read_packed(tmp_path / name)
 
 
@@ -120,6 +121,49 @@ def test_inventory_has_limits(tmp_path):
     for number in range(1, 40):
         (tmp_path / f"{number}.toml").write_text(f'extends = "{number + 1}.toml"')
     assert load(tmp_path, 'extends = "1.toml"').endswith("32 inventories can extend each other")
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (f"{'a.' * 2000}a = 1", "at most 64 levels of tables and lists"),
+        (f"{'a . ' * 20_000}a = 1", "at most 64 levels of tables and lists"),
+        ("[" + '"a".' * 20_000 + "a]", "at most 64 levels of tables and lists"),
+        (f"a = {('{' + 'a.' * 50 + 'a = ') * 50}1{'}' * 50}", "64 levels of tables and lists"),
+        (f"a = {'[' * 5000}", "at most 64 levels of tables and lists"),
+        (f"[redis]\nport = 0x{'f' * 5000}", "redis.port: a number has at most 64 bits"),
+    ],
+    ids=["dots", "more dots", "header", "tables", "lists", "number"],
+)
+def test_inventory_has_limits_on_depth_and_numbers(tmp_path, text, message):
+    assert load(tmp_path, text).endswith(message)
+
+
+def test_loop_of_links_is_no_inventory(tmp_path):
+    (tmp_path / "loop.toml").symlink_to("loop.toml")
+    assert load(tmp_path, 'extends = "loop.toml"').endswith("Too many levels of symbolic links")
+
+
+@pytest.mark.parametrize(
+    ("value", "count", "message"),
+    [
+        ("[]", 300_000, "too large: a JSON file must not exceed 2,000,000 values"),
+        ("1", 2_000_000, "too large: a JSON file must not exceed 2,000,000 values"),
+        ("1", 200_000, r"damaged: 200,\d+ values are invalid"),
+    ],
+)
+def test_record_has_a_limit_on_its_values(tmp_path, value, count, message):
+    (tmp_path / "a.json").write_text(f'{{"fault": "kill", "rounds": [{f"{value}," * count}1]}}')
+    with pytest.raises(RedisHaError, match=message):
+        read_drills(tmp_path)
+
+
+def test_password_with_a_space_at_its_end_is_refused(tmp_path):
+    (path := tmp_path / "passwords").touch(0o600)
+    path.write_text("two words\r\nsecond \n")
+    assert input_files.read_passwords(path, 1) == ["two words"]
+    with pytest.raises(Unreadable, match="line 2 begins or ends with a space; remove it"):
+        input_files.read_passwords(path, 2)
 
 
 def test_list_of_errors_ends_after_ten(tmp_path):

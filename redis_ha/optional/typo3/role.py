@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Annotated, Any, Literal
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field
 
 from redis_ha import roles
 from redis_ha.optional.web.role import ACCOUNT, LINKED, PROGRAM, SESSIONS, SITE
@@ -54,7 +54,7 @@ Source = Annotated[
 class Typo3:
     """The TYPO3 site."""
 
-    version: Literal["12.4", "13.4", "14.3"] = "13.4"
+    version: Annotated[Literal["12.4", "13.4", "14.3"], BeforeValidator(str)] = "13.4"
     """The version of TYPO3. A higher one upgrades the site, which cannot be undone. 12.4 gets no
     free security fixes."""
     packages: Annotated[

@@ -160,9 +160,10 @@ def _change(
 
 
 def _with_table(topology: Inventory, name: str, record: Record) -> Inventory:
-    """Return the inventory with one table taken from a record, if this release can read it."""
-    kind = tables()[name].kind
-    return topology.with_tables(read_table(record.inventory[name], kind, ()).value or kind())
+    """Return the inventory with one table of a record, as far as this release can read its keys."""
+    kind, table = tables()[name].kind, record.inventory[name]
+    known = {key: table[key] for key in table if read_table({key: table[key]}, kind, ()).value}
+    return topology.with_tables(read_table(known, kind, ()).value or kind())
 
 
 def _impact(changes: list[ForeignChange]) -> tuple[str, list[str]]:

@@ -126,9 +126,11 @@ def _parse_all(
 
 def _unreadable(environment: Environment, names: Sequence[str], cause: str) -> UnreadableRecord:
     paths = " and ".join(map(environment.topology.layout.path, (INVENTORY, ACCESS_FILE)))
+    is_local = not environment.node(names[0]).is_machine
+    where = f"below each one's folder in {environment.folder}" if is_local else "there"
     return UnreadableRecord(
         f"the record of the applied inventory on {', '.join(names)} {cause}",
-        fix=f"{CHECK_FIRST}, then delete {paths} there and run `{CMD} up`",
+        fix=f"{CHECK_FIRST}, then delete {paths} {where} and run `{CMD} up`",
     )
 
 

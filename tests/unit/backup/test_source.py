@@ -185,23 +185,18 @@ def test_server_ends_before_the_machine_has_no_memory(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["appendonlydir", "appendonly.aof"])
-@pytest.mark.parametrize(
-    ("kind", "program"), [("tar", "tar -xf"), ("gztar", "tar -xf"), ("zip", "unzip")]
-)
-def test_archive_is_refused_with_the_command_that_unpacks_it(tmp_path, name, kind, program):
+@pytest.mark.parametrize("kind", ["tar", "gztar", "zip"])
+def test_archive_is_refused_with_the_accepted_formats(tmp_path, name, kind):
     (tmp_path / "data").mkdir()
     (tmp_path / "data/dump.rdb").write_bytes(EMPTY)
     path = Path(shutil.make_archive(str(tmp_path / name), kind, tmp_path / "data"))
-    with pytest.raises(RedisHaError, match=f"archive; unpack it with `{program}`, then pass"):
+    with pytest.raises(RedisHaError, match=r"gzip, bzip2 or xz, .*; unpack any other"):
         source.opened(path, Key()).__enter__()
 
 
 @pytest.mark.parametrize("name", ["dump.rdb.zst", "appendonly.aof"])
-@pytest.mark.parametrize(
-    ("start", "program"),
-    [("28b52ffd0458", "zstd"), ("502a4d180400", "zstd"), ("04224d186440", "lz4")],
-)
-def test_other_compression_is_named_with_its_command(tmp_path, name, start, program):
+@pytest.mark.parametrize("start", ["28b52ffd0458", "04224d186440"], ids=["zstd", "lz4"])
+def test_other_compression_is_refused_with_the_accepted_formats(tmp_path, name, start):
     (path := tmp_path / name).write_bytes(bytes.fromhex(start) + EMPTY)
-    with pytest.raises(RedisHaError, match=f"with {program}; unpack it with `{program} -d`"):
+    with pytest.raises(RedisHaError, match=r"gzip, bzip2 or xz, .*; unpack any other"):
         source.opened(path, Key()).__enter__()

@@ -145,3 +145,17 @@ file "k\xc3\xa4se.2.incr.aof" seq 2 type i startoffset 10
         ('shop "100%".2.base.rdb', 2, "b"),
         ("käse.2.incr.aof", 2, "i"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("entry", "names"),
+    [
+        (r'"a\u12\x4\t" seq 1', ["au12x4\t"]),
+        (f"a seq {'9' * 5000}", []),
+        (r'"a\x00" seq 1', []),
+        ("a\0 seq 1", []),
+    ],
+    ids=["escapes", "long number", "escaped zero", "zero"],
+)
+def test_manifest_has_only_the_entries_that_redis_can_load(entry, names):
+    assert [name for name, _, _ in disk.parse_manifest(f"file {entry} type i\n")] == names

@@ -38,7 +38,7 @@ def test_key_is_inherited_and_derives_no_port(write):
             (f"instance = {value}\n{NODES}", "instance: ")
             for value in ('""', '"Cache"', '"a/b"', '"ha"', '"a\\n"', '"thirteenchars"', "1", "[]")
         ),
-        (NODES + KEY, "top of the file"),
+        (NODES + KEY, r"nodes\[2\].instance: unknown key"),
         (f'{KEY}extends = "default"', "web from"),
         (f'{KEY}extends = "default"', "commander from"),
         (f'{KEY}adopted.redis_unit = "redis.service"\n{NODES}', "instance: not for adopted"),

@@ -19,6 +19,8 @@ from tests.unit.inventory.files import NODES, written
     ],
     ids=lambda text: text.replace(NODES, " nodes "),
 )
-def test_message_says_that_passwords_are_required(tmp_path, text):
-    with pytest.raises(InventoryError, match=r"passwords? (is|are) required"):
+def test_empty_password_is_refused(tmp_path, text):
+    with pytest.raises(
+        InventoryError, match=r"(password|requirepass): (unknown key|.*a password is required)"
+    ):
         inventory.load(written(tmp_path, text))

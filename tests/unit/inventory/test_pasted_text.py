@@ -11,8 +11,8 @@ from redis_ha.errors import InventoryError
     [
         ('[hosts]\nuser = "ops\u00a0"', r"not `ops\xa0`"),
         ('[hosts]\nuser = "ops "', "not `ops `"),
-        ("[redis]\n[redis]", "move these keys to the existing one"),
-        ("[redis]\nport = 1\nport = 2", "change the existing line"),
+        ("[redis]\n[redis]", "Cannot declare ('redis',) twice (at line 2"),
+        ("[redis]\nport = 1\nport = 2", "Cannot overwrite a value (at line 3"),
     ],
 )
 def test_error_shows_the_mistake(text, message, tmp_path):

@@ -9,7 +9,6 @@ from redis_ha.errors import InventoryError
 from redis_ha.inventory import INVENTORIES
 from redis_ha.optional.commander.role import Commander
 from redis_ha.optional.typo3.role import Typo3
-from redis_ha.values import Contradiction
 from tests.unit.inventory.files import FINE, written
 
 
@@ -63,20 +62,18 @@ BROKEN = {
     ),
     "unknown key of a table": (
         ("[redis]", "[redis]\ncolour = 1"),
-        "redis.colour: unknown key; a directive of the server belongs in `[redis.directives]`; "
-        f"valid keys are {REDIS_KEYS}",
+        f"redis.colour: unknown key; valid keys are {REDIS_KEYS}",
     ),
     "unknown key of a node": (
         ("host = 12", "host = 12\nport = 1"),
-        "nodes[1].port: unknown key (did you mean `port` in `[redis]` or `[commander]` or "
-        "`[proxy]` or `[web]` or `[monitor]` or `[hosts]`?); "
-        "valid keys are address, host, login, memory_mb, name, priority, "
-        "roles, sentinels",
+        "nodes[1].port: unknown key; valid keys are address, host, login, memory_mb, name, "
+        "priority, roles, sentinels",
     ),
     "missing key": (("host = 12", ""), "nodes[1].host: is required"),
     "text instead of a number": (
         ("quorum = 2", 'quorum = "two"'),
-        "sentinel.quorum: input should be a valid integer, not `two`",
+        "sentinel.quorum: input should be a valid integer, unable to parse string as an integer, "
+        "not `two`",
     ),
     "truth instead of a number": (
         ("quorum = 2", "quorum = true"),
@@ -148,14 +145,21 @@ ROUGHLY = {
         '[nodes.redis1]\nname = "redis1"\nhost = 11\nroles = ["redis"]\n',
         ["nodes: ", "`[[nodes]]`"],
     ),
-    "single brackets": (FINE.replace("[[nodes]]", "[nodes]"), ["line 15", "`[[nodes]]`"]),
-    "a key after the last node": (f'{FINE}jump = "gate"\n', ["`jump` in `[hosts]`"]),
-    "a key in the wrong table": (f"{FINE}[local]\nquorum = 2\n", ["`quorum` in `[sentinel]`"]),
-    "swapped letters": (f"{FINE}[access]\ntsl = true\n", ["did you mean `tls`?"]),
-    "swapped letters at the top": (f"tsl = true\n{FINE}", ["`tls` in `[access]`"]),
+    "single brackets": (
+        FINE.replace("[[nodes]]", "[nodes]"),
+        ["line 15", "Cannot declare ('nodes',) twice"],
+    ),
+    "a key after the last node": (f'{FINE}jump = "gate"\n', ["nodes[1].jump: unknown key"]),
+    "a key in the wrong table": (f"{FINE}[local]\nquorum = 2\n", ["local.quorum: unknown key"]),
+    "swapped letters": (f"{FINE}[access]\ntsl = true\n", ["access.tsl: unknown key", ", tls, "]),
+    "a key of a table in a list": (
+        f'{FINE}[[access.users]]\nname = "shop"\nkey = ["a"]\n',
+        ["access.users[0].key: unknown key (did you mean `keys`?)"],
+    ),
+    "a boolean as a number": (FINE.replace("75", "false"), ["nodes[1].priority: ", "`False`"]),
     "a directive that is a key": (
         FINE.replace("quorum = 2", "down-after-milliseconds = 5000"),
-        ["did you mean `down_after_ms`?"],
+        ["sentinel.down-after-milliseconds: unknown key", "down_after_ms"],
     ),
     "the same among the directives": (
         f"{FINE}[sentinel.directives]\ndown-after-milliseconds = 5000\n",
@@ -244,19 +248,13 @@ ALL = {
         FINE.replace("host = 12", "host = 1").replace("quorum = 2", "quorum = 0"),
         ["nodes[1].host: ", "sentinel.quorum: "],
     ),
-    "a value, and what contradicts the rest": (
-        f'{FINE}\n[client]\ncolour = 1\n[local]\nnetwork = "192.0.2.0/24"\n[redis.directives]\n'
-        "port = 1\ntimeout = [1]\n",
-        [
-            "client.colour: ",
-            "local.network: ",
-            "redis.directives.port: ",
-            "redis.directives.timeout: takes a number, a boolean, or one line",
-        ],
+    "a key and a value": (
+        f"{FINE}\n[client]\ncolour = 1\n[redis.directives]\ntimeout = [1]\n",
+        ["client.colour: ", "redis.directives.timeout: takes a number, a boolean, or one line"],
     ),
-    "two lines that are no TOML, and a value": (
-        FINE.replace("quorum = 2", "quorum = two").replace("priority = 75", "priority: 75\nx = 1"),
-        ["(at line 6, column 10)", "(at line 19, column 9)", "nodes[1].x: "],
+    "two contradictions": (
+        f'{FINE}\n[local]\nnetwork = "192.0.2.0/24"\n[redis.directives]\nport = 1\n',
+        ["local.network: ", "redis.directives.port: "],
     ),
 }
 
@@ -289,16 +287,7 @@ UNSURE = {
 
 @pytest.mark.parametrize("text", UNSURE.values(), ids=UNSURE)
 def test_consequence_of_an_error_is_not_reported(text: str, tmp_path: Path) -> None:
-    assert refusal(tmp_path, text).count("; ") == refusal(tmp_path, text).count("; valid keys are")
-
-
-@pytest.mark.parametrize(
-    ("invalid_key", "is_certain"),
-    [("web.port", False), ("redis", False), ("nodes.host", False), ("redis.maxmemory", True)],
-)
-def test_contradiction_is_certain_if_its_keys_are_valid(invalid_key: str, is_certain: bool) -> None:
-    contradiction = Contradiction("redis.databases", "redis.maxmemory", ("*port", "nodes"))
-    assert contradiction.is_certain([invalid_key]) is is_certain
+    assert len(refusal(tmp_path, text).splitlines()) == 1
 
 
 SAVED = {
@@ -355,24 +344,23 @@ def test_invalid_encoding_is_reported_with_its_line(tmp_path: Path) -> None:
         inventory.load(str(tmp_path / "mine.toml"))
 
 
-CAUSES = {
-    "```toml": "this line is Markdown, not TOML",
-    "maxmemory = 256mb": "text needs quotation marks",
-    "maxmemory = “256mb”": "not typographic ones",
-    "port: 6379": "`=` separates a key from its value, not `:`",
-    "port = 06379": "a number must not begin with 0",
-    "port = 6379,": "a line must not end with `,` or `;`",
-    "port = 6379\u00a0": "it contains a no-break space",
-    "x = Yes": "write `true` or `false`",
-    'x = "C:\\users"': "text with a backslash needs single quotes",
-}
+MISTAKES = (
+    "```toml",
+    "maxmemory = 256mb",
+    "maxmemory = “256mb”",
+    "port: 6379",
+    "port = 06379",
+    "port = 6379,",
+    "port = 6379\u00a0",
+    "x = Yes",
+)
 
 
-@pytest.mark.parametrize(("line", "cause"), CAUSES.items(), ids=CAUSES)
-def test_syntax_error_has_line_and_cause(line: str, cause: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("line", MISTAKES)
+def test_syntax_error_has_line_and_the_right_form(line: str, tmp_path: Path) -> None:
     message = refusal(tmp_path, FINE.replace("[redis]\n", f"[redis]\n{line}\n"))
     assert "(at line 3, column " in message
-    assert message.endswith(cause)
+    assert message.endswith("`key = value`, with text in straight quotation marks")
 
 
 def test_missing_inventory_is_an_error_with_all_names() -> None:

@@ -20,13 +20,13 @@ class FakeServer:
     ("text", "size"), [("0", 0), ("1mb", MIB), ("60mb", 60 * MIB), ("2gb", 2048 * MIB)]
 )
 def test_size_has_the_units_of_redis(text: str, size: int) -> None:
-    assert fill.parse_size(text) == size
+    assert fill.chosen_size(text) == size
 
 
 @pytest.mark.parametrize("text", ["", "-1mb", "1", "0mb", "1.5gb", "1MB", "1mb\x1b[2J", "9999gb"])
 def test_invalid_size_is_rejected_in_one_line(text: str) -> None:
     with pytest.raises(RedisHaError, match="takes a size such as `100mb`") as error:
-        fill.parse_size(text)
+        fill.chosen_size(text)
     assert str(error.value).isprintable()
 
 

@@ -162,14 +162,13 @@ def test_password_of_sudo_reaches_only_sudo(
     node.close()
 
 
-@pytest.mark.parametrize("right", ["geheim ß", "geheim ß "])
 @pytest.mark.programs("ssh")
-def test_space_after_a_password_may_belong_to_it(machine: Machine, right: str) -> None:
+def test_password_file_of_powershell_is_read(machine: Machine) -> None:
     machine.accept()
-    program(machine.home / "bin", "sudo", SUDO.replace("geheim ß", right))
+    program(machine.home / "bin", "sudo", SUDO)
     file = machine.home / "password"
     file.touch(0o600)
-    file.write_text("geheim ß \r\n", encoding="utf-16")
+    file.write_text("geheim ß\r\n", encoding="utf-16")
     with closing(node_of(machine.provider(sudo_password=f"file:{file}"))) as node:
         assert node.run("true", sudo=True).ok
 

@@ -8,6 +8,7 @@ from functools import lru_cache, reduce
 from redis_ha.cluster.reading.acl_rules import is_selector, selector_rules, split_rules
 from redis_ha.guard.view import BLOCKED_USER
 from redis_ha.nodes.accounts import hashed
+from redis_ha.text import parse_size
 
 Key = tuple[str, ...]
 Values = tuple[tuple[str, ...], ...]
@@ -112,12 +113,10 @@ OF_A_MASTER = (LEARNED - {("sentinel", "myid"), ("sentinel", "current-epoch")}) 
 }
 """Settings of Sentinel with the name of a master as their third word."""
 MONITOR = ("sentinel", "monitor")
-_UNITS = {"k": 1000, "kb": 1 << 10, "m": 10**6, "mb": 1 << 20, "g": 10**9, "gb": 1 << 30}
 _PLAIN_LINE = re.compile(r"[ !#-&(-\[\]-~]*")
 """Printable ASCII without quotes and backslashes."""
 _BYTES = re.compile(r"(?:\\x[0-9a-f]{2})+")
 """A rewrite escapes letters outside ASCII."""
-_SIZE = re.compile(r"(\d+)(k|kb|m|mb|g|gb)", re.IGNORECASE)
 
 
 @lru_cache(maxsize=64)  # one `provision` compares each file many times
@@ -239,6 +238,5 @@ def _buffer_limit(words: list[str]) -> tuple[Key, tuple[str, ...]]:
 def _normalize(word: str, key: Key = ()) -> str:
     if key == LETTERS:  # letters in any order
         return "".join(sorted(word))
-    if match := _SIZE.fullmatch(word):
-        return str(int(match[1]) * _UNITS[match[2].lower()])
-    return word
+    size = parse_size(word) if word[-1:].isalpha() else None  # a plain number may be octal
+    return word if size is None else str(size)

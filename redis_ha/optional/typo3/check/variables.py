@@ -23,7 +23,6 @@ COMPOSE = re.compile(r"^services:", re.MULTILINE)
 DATA_FILES = {".yaml", ".yml", ".json"}
 Variables = dict[str, str | None]
 """Values by name; None if the file only says where a value comes from, such as a secret."""
-ENCODINGS = {b"\xff\xfe": "utf-16", b"\xfe\xff": "utf-16", b"\xef\xbb\xbf": "utf-8-sig"}
 
 
 def read_variables(path: Path) -> Variables:
@@ -46,13 +45,7 @@ def read_variables(path: Path) -> Variables:
 
 
 def _read_text(path: Path) -> str:
-    content = input_files.read_bytes(path, input_files.SETTINGS)
-    encoding = next((ENCODINGS[mark] for mark in ENCODINGS if content.startswith(mark)), "utf-8")
-    try:
-        text = content.decode(encoding)
-    except UnicodeDecodeError:
-        text = content.decode("cp1252", errors="replace")
-    return re.sub(r"\r\n?", "\n", text)
+    return input_files.read_text(path, input_files.SETTINGS)
 
 
 def _assignments(text: str, path: Path) -> list[Assignment]:

@@ -24,13 +24,8 @@ REVISION = 2
 BOM = b"\xef\xbb\xbf"
 HEAD_SIZE = 4096
 ZIP = b"PK\x03\x04"
-UNSUPPORTED = (
-    (rb"PGDMP|(?s:.*)PostgreSQL database", "a PostgreSQL dump"),
-    (rb"SQLite format 3\0|PRAGMA foreign_keys", "an SQLite database"),
-    (rb"\xff\xfe|\xfe\xff", "in UTF-16, as PowerShell's `>` saves it"),
-    (rb"(?s:.{257})ustar", "a tar archive: unpack it"),
-)
-"""Signatures of unsupported formats."""
+FOREIGN = re.compile(rb"\A[^\n]{0,300}\0|PostgreSQL database|\APRAGMA foreign_keys")
+"""The start of a binary file, or of a dump whose tables would pass for those of MySQL."""
 WANTED = "expected a MySQL or MariaDB dump, as written by `mysqldump --result-file=dump.sql`"
 TABLE = re.compile(
     rb"CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?(?:`?\w+`?\.)?`?(\w+)", re.IGNORECASE
@@ -201,9 +196,8 @@ def _require_mysql(source: Any) -> None:
         RedisHaError: the file is not a MySQL dump.
     """
     head = source.peek(HEAD_SIZE)[:HEAD_SIZE]
-    for pattern, name in UNSUPPORTED:
-        if re.match(pattern, head):
-            raise RedisHaError(f"this is {name}; {WANTED}")
+    if FOREIGN.search(head):
+        raise RedisHaError(f"{WANTED}, plain or compressed with gzip, xz, bzip2 or zip")
     if head.startswith(BOM):
         source.read(len(BOM))
 

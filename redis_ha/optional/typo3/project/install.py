@@ -15,7 +15,7 @@ from hashlib import file_digest, sha256
 from pathlib import Path
 from typing import IO
 
-from redis_ha import proc
+from redis_ha import input_files, proc
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
@@ -228,10 +228,9 @@ def _after_import(places: Sources) -> dict[str, str]:
     if not path:
         return {}
     try:
-        text = path.read_text(encoding="utf-8-sig").replace("\r\n", "\n")
-    except (OSError, ValueError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "not valid UTF-8"
-        raise RedisHaError(f"typo3.after_import: {path}: {reason}") from None
+        text = input_files.read_text(path, input_files.AFTER_IMPORT)
+    except input_files.Unreadable as error:
+        raise RedisHaError(f"typo3.after_import: {error}") from None
     return {".sql" if path.suffix.lower() == ".sql" else "": text}
 
 

@@ -116,11 +116,14 @@ def test_every_form_of_a_dump_is_read(content: bytes, tmp_path: Path) -> None:
 
 
 REFUSED = {
-    "PostgreSQL": (b"--\n-- PostgreSQL database dump\n--\n", "a PostgreSQL dump"),
-    "PostgreSQL, binary": (b"PGDMP\x01\x0e", "a PostgreSQL dump"),
-    "SQLite": (b"SQLite format 3\0", "an SQLite database"),
-    "UTF-16": ("CREATE TABLE pages".encode("utf-16"), "PowerShell"),
-    "tar archive": (gzip.compress(b"x" * 257 + b"ustar"), "a tar archive"),
+    "PostgreSQL": (b"--\n-- PostgreSQL database dump\n--\n", "expected a MySQL"),
+    "PostgreSQL, binary": (b"PGDMP\x01\x0e", "expected a MySQL"),
+    "SQLite": (b"SQLite format 3\0", "expected a MySQL"),
+    "UTF-16": ("CREATE TABLE pages".encode("utf-16"), "expected a MySQL"),
+    "tar archive": (
+        gzip.compress(b"dump.sql".ljust(257, b"\0") + b"ustar" + SMALL),
+        "expected a MySQL",
+    ),
     "truncated": (b"-- MySQL dump 10\n" + SMALL, "incomplete"),
     "truncated gzip": (gzip.compress(SMALL * 9)[:-9], "damaged"),
     "several databases": (b"USE `a`;\nUSE `b`;\n" + SMALL, "several databases (a, b)"),

@@ -75,7 +75,7 @@ def test_local_nodes_have_no_mariadb(ours: Fixture, monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize(
     ("path", "text", "reason"),
     [
-        ("dump.sql", "-- PostgreSQL database dump\n", "typo3.database: {}: this is a PostgreSQL"),
+        ("dump.sql", "-- PostgreSQL database dump\n", "typo3.database: {}: expected a MySQL"),
         ("dump.sql", None, "typo3.database: {}: No such file or directory"),
         ("website/composer.lock", None, "no composer.lock"),
         ("website/composer.json", None, "typo3.project: "),
@@ -96,7 +96,7 @@ def test_a_new_environment_is_refused_before_its_nodes_exist(ours: Fixture) -> N
     dump = ours.folder / "dump.sql"
     text = dump.read_text()
     dump.write_text("PGDMP")
-    with pytest.raises(RedisHaError, match=r"^typo3\.database: .* PostgreSQL"):
+    with pytest.raises(RedisHaError, match=r"^typo3\.database: .* expected a MySQL"):
         typo3_provision.require_sources(ours.environment())
     dump.write_text(text)
     typo3_provision.require_sources(ours.environment())
