@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from redis_ha.nodes.environment import Environment
     from redis_ha.operations.drift import Drift
     from redis_ha.operations.saved_plan import SavedPlan
+    from redis_ha.providers import InventoryChange
     from redis_ha.roles.role import Role
 
 ALL = "all"
@@ -82,10 +83,7 @@ def provision(
     environment = _reachable(environment, check=check, is_planned=bool(save or plan))
     selected = _selected_roles(environment, role)
     lines = list(change.lines)
-    if change.renamed and (save or plan or not check):
-        raise NotApplicable(f"{'; '.join(lines)}: run `{CMD} up` to apply this")
-    if not change.renamed:
-        environment.require_created()
+    _require_nodes(environment, change, only_lists=check and not (save or plan))
     steps = output.Steps(listed=check, verbose=verbose)
     announce_gap = partial(unfinished_undo.confirm, environment, yes=yes or check)
     make_plan = partial(
@@ -155,6 +153,14 @@ def _reachable(environment: Environment, *, check: bool, is_planned: bool) -> En
     return (
         reachable.without_dead_nodes(environment, note) if check else require_servers(environment)
     )
+
+
+def _require_nodes(environment: Environment, change: InventoryChange, *, only_lists: bool) -> None:
+    """Refuse nodes that only `up` can create or rename. A plain check may list the renames."""
+    if not change.renamed:
+        environment.require_created()
+    elif not only_lists:
+        raise NotApplicable(f"{'; '.join(change.lines)}: run `{CMD} up` to apply this")
 
 
 def _selected_roles(environment: Environment, role: str) -> list[Role]:

@@ -205,7 +205,12 @@ def test_the_only_redis_node_can_swap_names_with_a_proxy(nodes: Nodes) -> None:
 def test_a_new_node_restarts_no_other_one(nodes: Nodes) -> None:
     nodes.write("key", database=0)
     before, old = nodes.servers(), nodes.topology
-    change(nodes, replace(old, nodes=(*old.nodes, redis_node("extra", host=14))), is_down=False)
+    new = replace(old, nodes=(*old.nodes, redis_node("extra", host=14)))
+    if nodes.provider == "local":
+        for words in (("provision", "--check"), ("diff",)):
+            result = nodes.inv(new)(*words)
+            assert (result.status, "not created yet: extra; run" in result.error) == (2, True)
+    change(nodes, new, is_down=False)
     after = nodes.servers()
     assert ({name: after[name] for name in before}, "extra" in after) == (before, True)
 
