@@ -56,8 +56,6 @@ def with_password_of(environment: Environment, user: str) -> list[str]:
 
 
 def _may_log_in(role: Role, user: str) -> bool:
-    if roles.is_replaced(role.name):
-        return True
     if role.name == roles.MONITOR:
         return user in (users.MONITOR, users.BACKUP)
     if role.name == roles.PROXY:  # it may still be the HAProxy of an earlier release

@@ -23,8 +23,6 @@ CORE = ("redis", "sentinel", "guard")
 OPTIONAL = ("commander", "proxy", "web", "typo3", "site", "monitor")
 COMMANDER, PROXY, WEB, TYPO3, SITE, MONITOR = OPTIONAL
 BUILT_IN = (*CORE, *OPTIONAL)
-REPLACEABLE = (SITE, MONITOR)
-"""Earlier releases left these names free, so a custom role that has one keeps it."""
 MODULE_NAMES = {"roles": "role", "services": "service"}
 """The modules of an optional service whose name differs from their layer."""
 Offer = TypeVar("Offer")
@@ -37,7 +35,9 @@ def registry() -> dict[str, Role]:
 
 @cache
 def _registry(folder: Path | None) -> dict[str, Role]:
-    del folder  # names() depends on it
+    for name in BUILT_IN:
+        if folder and (path := folder / f"roles/{name}.py").exists():
+            raise RedisHaError(f"{path}: `{name}` is a built-in role", fix="rename yours")
     return {role.name: role for role in _in_order(map(_read_role, names()))}
 
 
@@ -55,12 +55,6 @@ def names() -> list[str]:
     folder = templates.extra_folder()
     extra = sorted(path.stem for path in (folder / "roles").glob("*.py")) if folder else []
     return [*dict.fromkeys((*BUILT_IN, *extra))]
-
-
-def is_replaced(name: str) -> bool:
-    """Return True if a custom role takes the place of the built-in one with this name."""
-    folder = templates.extra_folder()
-    return name in REPLACEABLE and folder is not None and (folder / f"roles/{name}.py").exists()
 
 
 def _in_order(roles: Iterable[Role]) -> Iterator[Role]:
@@ -113,7 +107,7 @@ class Hook(Generic[Offer]):
 
 @cache
 def _module(layer: str, role: str, folder: Path | None) -> ModuleType | None:
-    if role in OPTIONAL and not is_replaced(role):
+    if role in OPTIONAL:
         return _built_in(f"redis_ha.optional.{role}.{MODULE_NAMES.get(layer, layer)}")
     if role in CORE:
         return _built_in(f"redis_ha.{layer}.{role}") if layer in ("roles", "provision") else None

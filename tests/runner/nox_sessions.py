@@ -4,7 +4,7 @@ import logging
 import os
 import shlex
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -22,7 +22,6 @@ from tests.runner.sessions import (
     TIER_OPTIONS,
     Run,
     Session,
-    aliases,
     run_named,
     select_tiers,
     selected_tiers,
@@ -101,7 +100,7 @@ def run_bats(session: nox.Session, *, slow: bool) -> None:
 
 
 def register_table() -> None:
-    """Add the sessions that have no function, and the former names of sessions."""
+    """Add the sessions that have no function."""
     options = _nox_options()
     if options.list_sessions and not (options.sessions or options.tags or options.keywords):
         return  # Nox cannot hide a session, and they would bury the main ones
@@ -113,10 +112,7 @@ def register_table() -> None:
             sys.exit(f"{SELECTED}: {unknown_name('tier', tier, TIER_TAGS)}")
     for row in table().values():
         if row.about:
-            _register(row, row.name, row.about)
-    for alias, command in aliases().items():
-        name, *args = command.split()
-        _register(table()[name], alias, f"A former name for `{command}`.", args)
+            _register(row)
 
 
 def _nox_options() -> _options.NoxConfig:
@@ -124,21 +120,20 @@ def _nox_options() -> _options.NoxConfig:
     return _options.options.expand(_options.options.parser().parse_args())
 
 
-def _register(row: Session, name: str, about: str, args: Sequence[str] = ()) -> None:
-    """Add a row to Nox under a name. A former name has no tags, so no session runs twice."""
+def _register(row: Session) -> None:
+    """Add a row to Nox."""
     runs = {run.case: run for run in row.runs()}
-    tags = {case: run.tags if name == row.name else [] for case, run in runs.items()}
+    tags = {case: run.tags for case, run in runs.items()}
 
     def start(session: nox.Session, case: str = "") -> None:
-        session.posargs[:0] = args
         _start(session, runs[case])
 
-    start.__doc__ = about
+    start.__doc__ = row.about
     function: Callable[..., Any] = start
     if "" not in runs:
         parameters = [nox.param(case, id=case, tags=tags[case]) for case in runs]
         function = nox.parametrize("case", parameters)(start)
-    nox.session(name=name, tags=tags.get(""))(function)
+    nox.session(name=row.name, tags=tags.get(""))(function)
 
 
 def _start(session: nox.Session, run: Run) -> None:

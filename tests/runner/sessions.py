@@ -107,11 +107,11 @@ class Run:
 
     @property
     def commands(self) -> list[str]:
-        """Return its commands, with the case filled in. A case may be a suite's former name."""
+        """Return its commands, with the case filled in."""
         commands = self.session.commands or [f"pytest {suite(self.session.name)}"]
-        case = aliases().get(self.case, self.case)
         return [
-            command.replace("{case}", case).replace("{suite}", suite(case)) for command in commands
+            command.replace("{case}", self.case).replace("{suite}", suite(self.case))
+            for command in commands
         ]
 
     @property
@@ -216,20 +216,15 @@ def table() -> dict[str, Session]:
     return {
         name: Session(name, subject, **row)
         for subject, rows in _document().items()
-        if subject not in ("aliases", "minutes")
+        if subject != "minutes"
         for name, row in rows.items()
     }
 
 
-def aliases() -> dict[str, str]:
-    """Return what each former name runs: a session, followed by options for pytest."""
-    return dict(_document()["aliases"])
-
-
 def run_named(name: str) -> Run:
-    """Return the run that Nox knows by a present or former name, such as `failover(local)`."""
+    """Return the run that Nox knows by a name, such as `failover(local)`."""
     session, _, case = name.removesuffix(")").partition("(")
-    return Run(table()[aliases().get(session, session).split()[0]], case)
+    return Run(table()[session], case)
 
 
 def runs_of(*tiers: str) -> list[Run]:

@@ -33,7 +33,7 @@ from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task, optional_roles
 from redis_ha.provision.scripts import ScriptRun, skipped_in_check
-from redis_ha.roles import PROXY, SITE, is_replaced
+from redis_ha.roles import PROXY, SITE
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.layout import HAPROXY_CONFIG
 from redis_ha.roles.redis import ACCOUNT, CONFIG
@@ -154,8 +154,8 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     With an expired certificate all change at once: they cannot reach each other until then.
     """
     environment = run.environment
-    if not is_replaced(SITE):  # sites have the CA in their own folders
-        nodes = [node for node in nodes if node.servers or node.spec.roles != (SITE,)]
+    # Sites have the CA in their own folders.
+    nodes = [node for node in nodes if node.servers or node.spec.roles != (SITE,)]
     tasks = for_each(nodes, lambda node: _task(node, store, only_ca=only_ca)).values()
     restarting = [task for task in tasks if task.changed_files and task.processes]
     is_changing = any(task.changed_files and environment.node(task.node).servers for task in tasks)
