@@ -146,7 +146,7 @@ def provision_optional(run: ScriptRun, snapshot: Snapshot) -> dict[str, Diagnosi
     """
     environment, failures = run.environment, {}
     tls.confirm_clients(environment, snapshot, run.request.confirm_tls)
-    uninstall.remove_unlisted_monitors(environment, run.log)
+    uninstall.remove_unlisted_roles(environment, run.log)
     for role in plan.optional_roles(environment):
         try:
             apply_roles(checks.before_change(replace(run, roles=[role])), snapshot)

@@ -24,6 +24,12 @@ class Payloads(Protocol):
     ) -> Mapping[str, Payload]: ...
 
 
+class Removal(Protocol):
+    """Removes a role from a machine, if it is installed there."""
+
+    def __call__(self, node: Node, log: Log, *, is_check: bool) -> None: ...
+
+
 OBSTACLE = Hook[Callable[[Environment], str | None]]("provision", "obstacle")
 MISSING_PACKAGES = Hook[Callable[[Environment], list[str]]]("provision", "missing_packages")
 IS_ESSENTIAL = Hook[Callable[[Environment], bool]]("provision", "is_essential")
@@ -39,6 +45,7 @@ VARIABLES = Hook[Callable[[Environment, Node, Facts], Mapping[str, object]]](
     "provision", "variables"
 )
 SETTLE = Hook[Callable[[Environment, Node], None]]("provision", "settle")
+REMOVE = Hook[Removal]("provision", "remove_from")
 RUNS_OLD_PROGRAM = Hook[Callable[[Environment, Node], bool]]("provision", "runs_old_program")
 RELOAD = Hook[Callable[[Environment, Node], None]]("provision", "reload")
 INITIAL_CONFIG = Hook[Callable[[Environment, Node, Process, str], str]]("provision", "told")

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from redis_ha import secrets, state
+from redis_ha import roles, secrets, state
 from redis_ha.cluster.changing import persist, wait
 from redis_ha.cluster.judging import health
 from redis_ha.cluster.reading.certificates import served_certificates
@@ -13,23 +13,21 @@ from redis_ha.cluster.state import RedisState
 from redis_ha.concurrency import for_each, for_reachable
 from redis_ha.guard import history, mark
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node, audit, facts, neighbours, read_file, uploaded
+from redis_ha.nodes import Node, audit, facts, neighbours, uploaded
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import HOSTS, Log
+from redis_ha.provision import hooks
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import run_script
-from redis_ha.roles import MONITOR
-from redis_ha.roles.file import UNITS
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 
 LEAVE = "provision/redis/leave.sh"
-REMOVE_MONITOR = "provision/common/remove-monitor.sh"
-MONITOR_UNIT = f"{UNITS}/redis-ha-monitor.service"
 REPLACED = f"{DEFAULT_LAYOUT.state}/replaced"
 """The copies of the files that `provision` has replaced."""
 
@@ -53,8 +51,9 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
     if opens_ports:
         access = replace(environment.topology.table(Access), allow_from=())
         firewall.apply(environment.with_tables(access), lambda _: None, log, is_check=is_check)
-    for node in environment.nodes_with(MONITOR):  # it would report the missing guards
-        _remove_monitor(node, log, is_check=is_check)
+    for role, remove in _removable_roles():  # first: a monitor would report the missing guards
+        for node in environment.nodes_with(role.name):
+            remove(node, log, is_check=is_check)
     for node in environment.server_nodes:
         _remove_files(environment, node, log, is_check=is_check)
     for node in environment.redis_nodes:
@@ -69,19 +68,21 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
     state.forget(environment.topology.name, HOSTS)
 
 
-def remove_unlisted_monitors(environment: Environment, log: Log) -> None:
-    """Remove the monitor from machines that have lost its role. Their backups stay."""
+def remove_unlisted_roles(environment: Environment, log: Log) -> None:
+    """Remove the roles that machines have lost, as far as these roles can be removed."""
 
-    def remove(node: Node) -> None:
-        if node.is_machine and MONITOR not in node.spec.roles and read_file(node, MONITOR_UNIT):
-            _remove_monitor(node, log, is_check=False)
+    def remove_all(node: Node) -> None:
+        for role, remove in _removable_roles():
+            if not role.is_on(node.spec):
+                remove(node, log, is_check=False)
 
-    for_reachable(environment.nodes.values(), remove)
+    for_reachable([node for node in environment.nodes.values() if node.is_machine], remove_all)
 
 
-def _remove_monitor(node: Node, log: Log, *, is_check: bool) -> None:
-    with uploaded(node, REMOVE_MONITOR) as script:
-        run_script(node, script, ("--check",) if is_check else (), lambda _: None, log)
+def _removable_roles() -> Iterator[tuple[Role, hooks.Removal]]:
+    for role in roles.registry().values():
+        if remove := hooks.REMOVE.of(role.name):
+            yield role, remove
 
 
 def _remove_files(environment: Environment, node: Node, log: Log, *, is_check: bool) -> None:
@@ -118,8 +119,9 @@ def irreversible(environment: Environment) -> Iterator[str]:
 
 def remaining(environment: Environment, *, opens_ports: bool) -> Iterator[str]:
     """Yield what `leave` does not remove."""
+    handled = {REDIS, SENTINEL, *(role.name for role, _ in _removable_roles())}
     for node in environment.nodes.values():
-        if others := [role for role in node.spec.roles if role not in (REDIS, SENTINEL, MONITOR)]:
+        if others := [role for role in node.spec.roles if role not in handled]:
             yield f"{node.name} keeps {', '.join(others)}: clients may depend on it"
         if not opens_ports and firewall.installed_rules(node):
             yield f"{node.name} keeps its firewall; `{CMD} leave --open-ports` removes it"

@@ -21,11 +21,14 @@ from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import hooks
 from redis_ha.provision.access import users
+from redis_ha.provision.scripts import run_script
 from redis_ha.roles.file import UNITS
 from redis_ha.text import endpoint, last_line
 from redis_ha.wait import poll
 
 START_S = 60
+REMOVE = "provision/common/remove-monitor.sh"
+UNIT = f"{UNITS}/redis-ha-monitor.service"
 HEADER = "# Written by `redis-ha up`."
 FINAL_PHASES = {Phase.ADDING: Phase.USERS, Phase.REMOVING: Phase.ONE_PASSWORD}
 
@@ -201,3 +204,11 @@ def settle(environment: Environment, node: Node) -> None:
 
     if not poll(listens, accept=bool, timeout_s=START_S, interval_s=0.5):
         raise NotStarted(node.why_down(NAME))
+
+
+@hooks.REMOVE.offer
+def remove_from(node: Node, log: Log, *, is_check: bool) -> None:
+    """Remove the monitor from a machine. Its backups stay."""
+    if NAME in node.spec.roles or read_file(node, UNIT):
+        with uploaded(node, REMOVE) as script:
+            run_script(node, script, ("--check",) if is_check else (), lambda _: None, log)
