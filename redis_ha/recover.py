@@ -269,7 +269,8 @@ def undo(environment: Environment, log: Log, *, may_postpone: bool = False) -> b
     changes, errors = find_unfinished(environment), []
     is_complete = True
     for entry in changes:
-        if KINDS[entry.change.kind].brings_back:  # not before the failover has ended
+        # A lost master must not come back while the Sentinels are still replacing it.
+        if KINDS[entry.change.kind].brings_back:
             lost_s = now_s() - _age_s(entry.change)
             wait.wait_for_failover_end(
                 environment, entry.change.node, lost_s, unsure_s=wait.failover_limit_s(environment)

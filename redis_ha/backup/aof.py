@@ -114,7 +114,9 @@ def _number(sign: bytes, line: bytes) -> int | None:
     """Return the number of a line such as `*3` or `$5`; None if the file ends in that line."""
     if line[:1] == sign and line[-2:] == b"\r\n" and line[1:-2].isdigit() and line != b"*0\r\n":
         return int(line[1:-2])
-    if re.fullmatch(rb"(?:\%b(?:\d+\r?)?)?" % sign, line):
+    digits = line[1:-1] if line.endswith(b"\r") else line[1:]
+    is_cut_short = line in (b"", sign) or (line[:1] == sign and digits.isdigit())
+    if is_cut_short:
         return None
     raise Damaged(f"the append-only file has {line[:20]!r} in place of a command")
 

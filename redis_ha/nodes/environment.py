@@ -256,9 +256,11 @@ class Environment:
             return {"password": one_password.password, **tls}
         secret = users.secret(users.OPERATOR)
         passwords = dict.fromkeys(filter(None, (self.secrets.old(secret), self.secrets[secret])))
-        logins = [Account(users.OPERATOR, password) for password in passwords]
-        logins.insert(0 if phase is Phase.REMOVING else len(logins), one_password)
-        first, *others = logins
+        operators = [Account(users.OPERATOR, password) for password in passwords]
+        if phase is Phase.REMOVING:  # the login that will remain comes first
+            first, *others = one_password, *operators
+        else:
+            first, *others = *operators, one_password
         login = {"password": first.password, "user": first.user or None, "others": tuple(others)}
         return {**login, **tls}
 

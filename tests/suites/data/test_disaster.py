@@ -128,7 +128,7 @@ def mend_mistakes(reader: Reader, client: redis.Redis, page_steps: list[Step]) -
     return backup
 
 
-def test_page_leads_from_a_backup_to_new_machines(
+def test_manual_leads_from_a_backup_to_new_machines(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, tmp_path: Path
 ) -> None:
     *earlier, take_secrets, up, status = steps(page("docs/backup.md"))

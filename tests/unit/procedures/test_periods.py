@@ -48,7 +48,7 @@ def test_script_of_the_units_has_the_same_periods(fake, handover, periods_ms):
     assert {f"INFO_MS={periods_ms[0]}", f"PING_MS={periods_ms[1]}"} <= {*lines}
 
 
-def test_heal_sets_them_in_a_restarted_sentinel(fake):
+def test_heal_shortens_the_periods_of_a_restarted_sentinel(fake):
     assert restarted(fake, "redis2").periods_ms == OWN
     recover.settle(fake.environment, fake.log)
     assert running(fake) == [QUICK] * 3

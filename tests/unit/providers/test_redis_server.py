@@ -80,7 +80,7 @@ def test_old_server_is_located(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.usefixtures("without_wheel")
-def test_fix_without_a_bundled_server_is_an_upgrade(
+def test_old_server_without_a_bundled_one_gets_the_advice_to_upgrade(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     put_on_path(tmp_path, monkeypatch, "Redis server v=6.0.16 sha=0:0")
