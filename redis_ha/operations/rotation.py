@@ -171,7 +171,7 @@ def _change_passwords(
     secrets.end_rotation(environment.folder, [name for user in done for name in secrets_of(user)])
     environment.reload_secrets()
     if users.DEFAULT in done:
-        _set_default(environment, lambda server: _require_password(environment, server))
+        _set_default(environment, lambda server: _requirepass_commands(environment, server))
     apply.provision(environment, plan.required_roles(), on_step, _without_steps(log))
     _save_unannounced(environment, unannounced - {*changing})
     return Rotation(done, waiting, tuple(user for user in changing if user in unannounced))
@@ -274,12 +274,12 @@ def _also_accept(environment: Environment, server: Server, prepared: Mapping[str
         return ()
     current, new = environment.secrets[server.role], prepared[server.role]
     return (
-        *_require_password(environment, server),
+        *_requirepass_commands(environment, server),
         ("ACL", "SETUSER", users.DEFAULT, hashed(current), hashed(new)),
     )
 
 
-def _require_password(environment: Environment, server: Server) -> Commands:
+def _requirepass_commands(environment: Environment, server: Server) -> Commands:
     """Return the command that makes the saved password the only one; none for a Sentinel."""
     if server.role == SENTINEL:
         return ()

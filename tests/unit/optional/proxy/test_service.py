@@ -142,7 +142,7 @@ NAMED2 = {"redis2": 2, "redis1": 1}
         (parsed(config_error="no CA"), DEFAULT, "has refused its last reload: no CA"),
     ],
 )
-def test_problem_has_its_reason(
+def test_problem_of_a_proxy_names_its_cause(
     status: ProxyStatus, topology: inventory.Inventory, expected: str | None
 ) -> None:
     problem = proxy_service.problem(status, snapshot(), topology)
