@@ -17,7 +17,7 @@ from redis_ha.cli.task import TaskGroup, existing_set, require_servers, server_t
 from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.finding import Finding, failures
 from redis_ha.places import CMD
-from redis_ha.text import KIB, MIB, in_mib, printable
+from redis_ha.text import KIB, MIB, in_mib, mib, printable
 from redis_ha.wait import DAY_S
 
 if TYPE_CHECKING:
@@ -128,7 +128,7 @@ def _show(memory: Memory, findings: Sequence[Finding]) -> None:
 
     good = not any(finding.is_wrong for finding in findings)
     if good and not memory.purposes:
-        verdict(f"Redis has no keys; it uses {model.mib(memory.server.counted)}", good=True)
+        verdict(f"Redis has no keys; it uses {mib(memory.server.counted)}", good=True)
         if findings:
             show(settings_table(findings))
         return
