@@ -62,11 +62,10 @@ def test_the_list_is_short_and_begins_with_the_main_suites() -> None:
     [
         (["-t", "nightly", "-k", "notification"], "--night"),
         (["--tags=weekly", "-k", "large_undo"], "--week"),
-        (["-s", "undo_servers"], "--week"),
     ],
 )
 @pytest.mark.slow
-def test_a_tier_or_a_former_name_selects_the_marked_tests(args, option, tmp_path) -> None:
+def test_a_tier_selects_the_marked_tests(args, option, tmp_path) -> None:
     """A plugin ends pytest as soon as it has its options."""
     (tmp_path / "show.py").write_text(
         f"def pytest_cmdline_main(config): print('given:', config.getoption('{option}')); return 0"
