@@ -246,22 +246,13 @@ AnyNetwork = Annotated[
 
 @dataclass(frozen=True)
 class Contradiction:
-    """A value that contradicts the rest of the inventory.
-
-    Args:
-        needs: other keys that must be valid for this to be certain; `*` stands for any text.
-    """
+    """A value that contradicts the rest of the inventory."""
 
     key: str
     problem: str
-    needs: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.key}: {self.problem}" if self.problem else self.key
-
-
-PORTS = ("*port", "*sentinels")
-"""All keys with ports."""
 
 
 def duplicates(key: str, values: Iterable[Any]) -> Iterator[Contradiction]:

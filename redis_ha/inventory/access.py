@@ -165,10 +165,7 @@ def access_contradictions(topology: Any) -> Iterator[Contradiction]:
     if access.wants_users is False and not access.default:
         yield Contradiction("access.default", "without users, `default` is the only one")
     if access.wants_users:
-        yield from (
-            Contradiction(key, "is set by access.users", ("access.users",))
-            for key in _own_logins(topology)
-        )
+        yield from (Contradiction(key, "is set by access.users") for key in _own_logins(topology))
     yield from _tls_problems(topology, access)
 
 
@@ -181,9 +178,7 @@ def _tls_problems(topology: Any, access: Access) -> Iterator[Contradiction]:
     for name in USER_DIRECTIVES:
         for directive in getattr(topology, name).directives:
             if directive.startswith(TLS_PREFIX):
-                yield Contradiction(
-                    f"{name}.directives.{directive}", "is set by access.tls", ("access.tls",)
-                )
+                yield Contradiction(f"{name}.directives.{directive}", "is set by access.tls")
 
 
 def _user_problems(key: str, user: ApplicationUser) -> Iterator[Contradiction]:

@@ -27,7 +27,6 @@ from redis_ha.roles.sentinel import SCRIPT_NAMES, Sentinel
 from redis_ha.text import did_you_mean
 from redis_ha.values import (
     HOUR_MS,
-    PORTS,
     Contradiction,
     Port,
     TextPattern,
@@ -308,7 +307,10 @@ def _instance_contradictions(inventory: Inventory) -> Iterator[Contradiction]:
     """Refuse what has only one name on a machine."""
     if adopted.is_adopted(inventory):
         yield Contradiction("instance", "not for adopted servers, which keep their own names")
-    allowed = (*roles.CORE, roles.PROXY, roles.SITE, roles.MONITOR)
+    allowed = {
+        *roles.CORE,
+        *(role.name for role in roles.registry().values() if role.suits_named_set),
+    }
     for node in inventory.nodes:
         if others := [role for role in node.roles if role not in allowed]:
             yield Contradiction(
@@ -331,8 +333,6 @@ def _duplicate_ports(inventory: Inventory, node: NodeSpec) -> Iterator[Contradic
     ports: set[int] = set()
     for process in inventory.processes(node):
         if process.port in ports:
-            yield Contradiction(
-                process.port_key, f"{node.name} uses port {process.port} already", PORTS
-            )
+            yield Contradiction(process.port_key, f"{node.name} uses port {process.port} already")
         elif process.port is not None:
             ports.add(process.port)

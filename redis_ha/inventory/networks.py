@@ -172,16 +172,15 @@ def vagrant_contradictions(topology: Any) -> Iterator[Contradiction]:
 
 
 def _box_contradictions(settings: Vagrant) -> Iterator[Contradiction]:
-    keys = ("vagrant.box",)
     is_file = settings.box.partition("?")[0].endswith(".box")
     if not settings.box_checksum:
         if is_file:
             problem = "is a file, so it needs vagrant.box_checksum; `sha256sum FILE` prints it"
-            yield Contradiction("vagrant.box", problem, keys)
+            yield Contradiction("vagrant.box", problem)
     elif not (is_file or settings.has_url):
-        yield Contradiction("vagrant.box_checksum", "needs a file or a URL in vagrant.box", keys)
+        yield Contradiction("vagrant.box_checksum", "needs a file or a URL in vagrant.box")
     elif settings.box_version:
-        yield Contradiction("vagrant.box_version", "does not apply to a file; remove it", keys)
+        yield Contradiction("vagrant.box_version", "does not apply to a file; remove it")
 
 
 PROVIDERS = {

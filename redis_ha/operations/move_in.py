@@ -27,7 +27,6 @@ from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import apply, other_instances, plan
 from redis_ha.provision.records.keys import tables_of
 from redis_ha.provision.scripts import ScriptRun
-from redis_ha.roles import SITE
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import poll
 
@@ -138,7 +137,7 @@ def _provision(run: ScriptRun) -> None:
     with suppress(Unreachable):
         replication.detach(environment)  # provisioning may save the running settings to the file
     available = plan.available_roles(environment)
-    for_clients = [role for role in available if role.is_proxy or role.name == SITE]
+    for_clients = [role for role in available if role.is_proxy or role.serves_applications]
     request = replace(run.request, starts_only_redis=True)
     for selected in filter(None, (plan.required_roles(), for_clients)):
         apply.provision(environment, selected, run.on_step, run.log, request)

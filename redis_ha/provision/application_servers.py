@@ -26,14 +26,6 @@ from redis_ha.roles import users
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.role import Role
 
-LOGINS = {
-    roles.PROXY: users.PROXY,
-    roles.WEB: users.APP,
-    roles.TYPO3: users.APP,
-    roles.SITE: users.APP,
-    roles.COMMANDER: users.CONSOLE,
-}
-"""The ACL user of each service. Any other role may have the password of any user."""
 BEHIND = f"{DEFAULT_LAYOUT.state}/application-servers.json"
 """A file on the server nodes: the inventory of each application server that missed a change."""
 _BEHIND = TypeAdapter(dict[str, str])
@@ -51,16 +43,8 @@ def with_password_of(environment: Environment, user: str) -> list[str]:
         node.name
         for node in _unreachable(environment)
         if not environment.accounts.has_users
-        or any(_may_log_in(role, user) for role in roles.of(node.spec))
+        or any(role.may_log_in_as(user) for role in roles.of(node.spec))
     ]
-
-
-def _may_log_in(role: Role, user: str) -> bool:
-    if role.name == roles.MONITOR:
-        return user in (users.MONITOR, users.BACKUP)
-    if role.name == roles.PROXY:  # it may still be the HAProxy of an earlier release
-        return user in (users.PROXY, users.MONITOR)
-    return LOGINS.get(role.name, user) == user
 
 
 def require_none_skipped(environment: Environment, selected: Collection[Role]) -> None:
@@ -219,7 +203,9 @@ def _sentinels(topology: Inventory) -> set[tuple[str, int]]:
 
 def _users_with_new_password(environment: Environment) -> Iterator[str]:
     """Yield the users whose password the servers do not accept, as after a variable was changed."""
-    candidates = dict.fromkeys((*LOGINS.values(), users.MONITOR))
+    candidates = dict.fromkeys(
+        user for role in roles.registry().values() for user in role.users or ()
+    )
     logins = [user for user in candidates if with_password_of(environment, user)]
     if not logins or environment.phase is not Phase.USERS:
         return

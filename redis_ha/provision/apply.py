@@ -24,7 +24,6 @@ from redis_ha.provision import (
     checks,
     guard,
     holes,
-    hooks,
     machines,
     max_lag,
     moved,
@@ -32,6 +31,7 @@ from redis_ha.provision import (
     records,
     replacement,
     rollout,
+    run_hooks,
     stored_data,
     uninstall,
 )
@@ -244,7 +244,7 @@ def _claim_nodes(run: ScriptRun, *, uses_state: bool) -> None:
 def _install_logins(run: ScriptRun) -> None:
     """Hand out the logins of the roles, now that the servers accept them."""
     for role in run.roles:
-        if install := hooks.INSTALL_LOGINS.of(role.name):
+        if install := run_hooks.INSTALL_LOGINS.of(role.name):
             install(run)
 
 

@@ -1,16 +1,13 @@
 """The hooks that a role's module `provision` can offer. See docs/development/roles.md."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
 from redis_ha.roles import Hook
 from redis_ha.roles.process import Process
-
-if TYPE_CHECKING:  # it imports this module
-    from redis_ha.provision.scripts import ScriptRun
 
 Payload = Mapping[str, bytes]
 Facts = Mapping[str, str | None]
@@ -35,10 +32,6 @@ MISSING_PACKAGES = Hook[Callable[[Environment], list[str]]]("provision", "missin
 IS_ESSENTIAL = Hook[Callable[[Environment], bool]]("provision", "is_essential")
 REQUIRE_SOURCES = Hook[Callable[[Environment], None]]("provision", "require_sources")
 CONSENT = Hook[Callable[[Environment], str | None]]("provision", "consent")
-INSTALL_LOGINS: Hook[Callable[["ScriptRun"], None]] = Hook("provision", "install_logins")
-INSTALL_AUTHORITIES: Hook[Callable[["ScriptRun", str], None]] = Hook(
-    "provision", "install_authorities"
-)
 PAYLOADS = Hook[Payloads]("provision", "payloads")
 FACTS = Hook[Callable[[Environment, Node], Facts]]("provision", "facts")
 VARIABLES = Hook[Callable[[Environment, Node, Facts], Mapping[str, object]]](

@@ -405,9 +405,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     replicas = len(servers) - 1
     if settings.min_replicas_to_write > replicas:
         yield Contradiction(
-            "redis.min_replicas_to_write",
-            f"at most {replicas} (the number of replicas)",
-            ("nodes",),
+            "redis.min_replicas_to_write", f"at most {replicas} (the number of replicas)"
         )
 
 

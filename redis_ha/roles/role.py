@@ -82,6 +82,11 @@ class Role:
         has_tls_fallback: its programs can connect both with and without TLS, so it is configured
             before the servers when TLS is turned on or off.
         is_proxy: applications on its node reach the master through the process with its name.
+        users: the ACL users that it may log in as; None if it may have the password of any.
+        serves_applications: it hands logins to the applications on its node.
+        names_connections: its connections to Redis are recognized by their name.
+        keeps_own_ca: it needs no copy of the CA in the usual place.
+        suits_named_set: several sets can have it on one machine.
     """
 
     name: str
@@ -101,6 +106,11 @@ class Role:
     connections: ConnectionFunction = no_connections
     has_tls_fallback: bool = False
     is_proxy: bool = False
+    users: tuple[str, ...] | None = None
+    serves_applications: bool = False
+    names_connections: bool = False
+    keeps_own_ca: bool = False
+    suits_named_set: bool = False
 
     @property
     def is_listed(self) -> bool:
@@ -111,6 +121,10 @@ class Role:
     def has_processes(self) -> bool:
         """Return True if the role has processes."""
         return self.processes is not no_processes
+
+    def may_log_in_as(self, user: str) -> bool:
+        """Return True if the role may have the password of an ACL user."""
+        return self.users is None or user in self.users
 
     def is_on(self, spec: Spec) -> bool:
         """Return True if a node has this role."""

@@ -254,9 +254,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
             "nodes.sentinels", "no node has a Sentinel: add `sentinels = [26379]` to three nodes"
         )
     elif settings.quorum > count:
-        yield Contradiction(
-            "sentinel.quorum", f"at most {count} (the number of Sentinels)", ("nodes",)
-        )
+        yield Contradiction("sentinel.quorum", f"at most {count} (the number of Sentinels)")
     for node in topology.nodes:
         if NAME in node.roles and not node.sentinels:
             yield Contradiction(

@@ -11,6 +11,5 @@ FINDINGS = roles.Hook[Callable[[Environment], Iterable[Diagnosis]]]("findings", 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:
     """Return the findings of the built-in roles that some node has."""
-    names = (name for name in roles.OPTIONAL if not roles.is_replaced(name))
-    offers = (FINDINGS.of(name) for name in names if environment.nodes_with(name))
+    offers = (FINDINGS.of(name) for name in roles.OPTIONAL if environment.nodes_with(name))
     return [finding for find in offers if find for finding in find(environment)]

@@ -6,6 +6,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field
 
 from redis_ha import roles
+from redis_ha.roles import users
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then, unit
 from redis_ha.roles.process import Process, Program
@@ -82,9 +83,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     for database in topology.table(Commander).databases:
         if database > last:
             yield Contradiction(
-                "commander.databases",
-                f"at most {last} (redis.databases), not `{database}`",
-                ("redis.databases",),
+                "commander.databases", f"at most {last} (redis.databases), not `{database}`"
             )
 
 
@@ -130,4 +129,5 @@ ROLE = Role(
     secrets=(NAME,),
     optional="console",
     connections=connections,
+    users=(users.CONSOLE,),
 )

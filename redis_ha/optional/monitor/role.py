@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from redis_ha import roles
 from redis_ha.inventory.model import Monitor
+from redis_ha.roles import users
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import UNITS, File, Then
 from redis_ha.roles.layout import DEFAULT_LAYOUT
@@ -72,4 +73,7 @@ ROLE = Role(
         Connection("sentinel", "monitor and backups"),
     ),
     has_tls_fallback=True,
+    users=(users.MONITOR, users.BACKUP),
+    names_connections=True,
+    suits_named_set=True,
 )

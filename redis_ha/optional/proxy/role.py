@@ -9,6 +9,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, Field
 
 from redis_ha import roles
+from redis_ha.roles import users
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.guard import LOCAL_PYTHON
@@ -16,7 +17,7 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT, PROXY_CONFIG
 from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.templates import PROJECT
-from redis_ha.values import PORTS, Contradiction, Port, table
+from redis_ha.values import Contradiction, Port, table
 
 NAME = roles.PROXY
 ACCOUNT = DEFAULT_LAYOUT.proxy_account
@@ -119,7 +120,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     for node in nodes:
         port = topology.table(Proxy).status_port
         if port in {process.port for process in topology.processes(node)}:
-            yield Contradiction("proxy.status_port", f"{node.name} uses port {port} already", PORTS)
+            yield Contradiction("proxy.status_port", f"{node.name} uses port {port} already")
 
 
 ROLE = Role(
@@ -146,4 +147,6 @@ ROLE = Role(
     ),
     has_tls_fallback=True,
     is_proxy=True,
+    users=(users.PROXY, users.MONITOR),  # it may still be the HAProxy of an earlier release
+    suits_named_set=True,
 )

@@ -26,7 +26,7 @@ from redis_ha.operations.connect import sessions_login
 from redis_ha.optional.site import sessions
 from redis_ha.optional.site.role import NAME, ROLE
 from redis_ha.places import CMD
-from redis_ha.provision import hooks, plan
+from redis_ha.provision import hooks, plan, run_hooks
 from redis_ha.provision.access import certificates, users
 from redis_ha.provision.scripts import ScriptRun, run_script
 from redis_ha.provision.session_prefixes import Prefixes
@@ -96,7 +96,7 @@ def _existing_files(environment: Environment, node: Node) -> dict[str, str]:
     return {words[2]: words[1] for words in map(str.split, lines) if words[:1] == ["file"]}
 
 
-@hooks.INSTALL_LOGINS.offer
+@run_hooks.INSTALL_LOGINS.offer
 def install_logins(run: ScriptRun) -> None:
     """Give each site the current passwords, and the CAs that clients trust.
 
@@ -129,7 +129,7 @@ def _record_sites(run: ScriptRun) -> Mapping[str, Prefixes]:
     return planned.sites
 
 
-@hooks.INSTALL_AUTHORITIES.offer
+@run_hooks.INSTALL_AUTHORITIES.offer
 def install_authorities(run: ScriptRun, authorities: str) -> None:
     """Give the sites these CAs. The passwords stay: the servers may not have new ones yet."""
     plan.confirm_impact(run.environment, ROLE, run.request.confirm)

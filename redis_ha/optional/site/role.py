@@ -6,6 +6,7 @@ from typing import Any
 from redis_ha import roles
 from redis_ha.inventory.site import SESSIONS_KIND, Site
 from redis_ha.optional.proxy.role import Proxy
+from redis_ha.roles import users
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.role import Role, Spec
 from redis_ha.values import Contradiction, duplicates
@@ -19,9 +20,9 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     nodes = topology.nodes_with(NAME)
     named = {name for login in topology.table(Site).logins for name in login.nodes}
     for name in sorted(named - {node.name for node in nodes}):
-        yield Contradiction(f"{KEY}.nodes", f"`{name}` is no node with the role {NAME}", ("nodes",))
+        yield Contradiction(f"{KEY}.nodes", f"`{name}` is not a node with the role {NAME}")
     if topology.table(Site).logins and not nodes and not named:
-        yield Contradiction(KEY, f"add `{NAME}` to the `roles` of the sites' servers", ("nodes",))
+        yield Contradiction(KEY, f"add `{NAME}` to the `roles` of the sites' servers")
     if any(login.name and login.kind != SESSIONS_KIND for login in topology.table(Site).logins):
         yield Contradiction(
             f"{KEY}.name", "a TYPO3 site gets its name from `typo3.settings --site`"
@@ -40,9 +41,7 @@ def _problems(topology: Any, node: Spec) -> Iterator[Contradiction]:
     has_handler = roles.PROXY in node.roles and topology.table(Proxy).php_sessions
     if not has_handler and any(login.kind == SESSIONS_KIND for login in logins):
         yield Contradiction(
-            KEY,
-            f"PHP sessions need the role proxy on {node.name}, and `proxy.php_sessions = true`",
-            ("proxy", "nodes"),
+            KEY, f"PHP sessions need the role proxy on {node.name}, and `proxy.php_sessions = true`"
         )
 
 
@@ -56,4 +55,8 @@ ROLE = Role(
         Connection("redis", "site"),
         Connection("sentinel", "address of the master"),
     ),
+    users=(users.APP,),
+    serves_applications=True,
+    keeps_own_ca=True,
+    suits_named_set=True,
 )

@@ -7,7 +7,7 @@ from pydantic import BeforeValidator, Field
 
 from redis_ha import roles
 from redis_ha.optional.web.role import ACCOUNT, LINKED, PROGRAM, SESSIONS, SITE
-from redis_ha.roles import redis, sentinel
+from redis_ha.roles import redis, sentinel, users
 from redis_ha.roles.connection import Connection
 from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.process import Process, Program
@@ -182,7 +182,6 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
         yield Contradiction(
             "typo3.packages",
             f'{package} cannot be used with `typo3.mode = "{SENTINEL}"`: remove it',
-            ("typo3.mode",),
         )
 
 
@@ -192,22 +191,17 @@ def _project_contradictions(site: Typo3) -> Iterator[Contradiction]:
         for key in OF_PROJECT:
             if getattr(site, key):
                 yield Contradiction(
-                    f"typo3.{key}",
-                    "only for a project of your own: set `typo3.project`",
-                    ("typo3.project",),
+                    f"typo3.{key}", "only for a project of your own: set `typo3.project`"
                 )
         return
     if not site.database:
         yield Contradiction(
-            "typo3.project",
-            "needs `typo3.database`, a dump of the project's database",
-            ("typo3.database",),
+            "typo3.project", "needs `typo3.database`, a dump of the project's database"
         )
     if site.packages:
         yield Contradiction(
             "typo3.packages",
             "cannot be used with `typo3.project`, whose composer.json lists the packages",
-            ("typo3.project",),
         )
 
 
@@ -272,4 +266,5 @@ ROLE = Role(
     optional="site",
     connections=connections,
     has_tls_fallback=True,
+    users=(users.APP,),
 )

@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field
 
 from redis_ha import roles
-from redis_ha.roles import redis, sentinel
+from redis_ha.roles import redis, sentinel, users
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.file import File, Then, copies, unit
 from redis_ha.roles.process import Process, Program
@@ -118,16 +118,12 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
         return
     if topology.table(Web).mode == sentinel.NAME and topology.table(Web).sessions == "php-redis":
         yield Contradiction(
-            "web.mode",
-            "the handler of php-redis cannot ask Sentinels; remove `web.sessions`",
-            ("web.sessions",),
+            "web.mode", "the handler of php-redis cannot ask Sentinels; remove `web.sessions`"
         )
     last = topology.table(Redis).databases - 1
     if (database := topology.table(Web).session_database) > last:
         yield Contradiction(
-            "web.session_database",
-            f"at most {last} (redis.databases), not `{database}`",
-            ("redis.databases",),
+            "web.session_database", f"at most {last} (redis.databases), not `{database}`"
         )
 
 
@@ -197,4 +193,5 @@ ROLE = Role(
     optional="site",
     connections=connections,
     has_tls_fallback=True,
+    users=(users.APP,),
 )

@@ -9,6 +9,7 @@ from functools import partial
 
 import redis
 
+from redis_ha import roles
 from redis_ha.cluster.changing import gate, hung, wait
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
@@ -28,12 +29,12 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.own_certificates import read_own, strict_warning
 from redis_ha.nodes.tls import NODE_CA, NODE_CERTIFICATE
 from redis_ha.places import CMD
-from redis_ha.provision import application_servers, hooks
+from redis_ha.provision import application_servers, run_hooks
 from redis_ha.provision.access import node_certificates
 from redis_ha.provision.files import NodeFile, TargetFile
 from redis_ha.provision.plan import Stage, Task, optional_roles
 from redis_ha.provision.scripts import ScriptRun, skipped_in_check
-from redis_ha.roles import PROXY, SITE
+from redis_ha.roles import PROXY
 from redis_ha.roles.file import File, Then
 from redis_ha.roles.layout import HAPROXY_CONFIG
 from redis_ha.roles.redis import ACCOUNT, CONFIG
@@ -129,7 +130,7 @@ def _trust(run: ScriptRun, store: Store, authorities: str) -> None:
     if store.trusted and join_authorities(store.trusted) != authorities:
         # Also the roles outside this run: they need a new CA before any server uses it.
         for role in optional_roles(run.environment):
-            if install_authorities := hooks.INSTALL_AUTHORITIES.of(role.name):
+            if install_authorities := run_hooks.INSTALL_AUTHORITIES.of(role.name):
                 install_authorities(run, authorities)
     store.trust(authorities)
     identity.publish(run.environment)
@@ -154,8 +155,7 @@ def _install(run: ScriptRun, store: Store, nodes: Sequence[Node], *, only_ca: bo
     With an expired certificate all change at once: they cannot reach each other until then.
     """
     environment = run.environment
-    # Sites have the CA in their own folders.
-    nodes = [node for node in nodes if node.servers or node.spec.roles != (SITE,)]
+    nodes = [node for node in nodes if not all(role.keeps_own_ca for role in roles.of(node.spec))]
     tasks = for_each(nodes, lambda node: _task(node, store, only_ca=only_ca)).values()
     restarting = [task for task in tasks if task.changed_files and task.processes]
     is_changing = any(task.changed_files and environment.node(task.node).servers for task in tasks)

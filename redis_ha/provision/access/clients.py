@@ -10,7 +10,6 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, Unreachable
 from redis_ha.nodes import LOOPBACK, Node
 from redis_ha.nodes.environment import Environment
-from redis_ha.provision.application_servers import LOGINS
 from redis_ha.roles import users
 
 INTERNAL_USERS = (users.GUARD, users.SENTINEL, users.REPLICA)
@@ -63,10 +62,10 @@ def _is_service(environment: Environment, node: Node, user: str) -> bool:
     A site does not count: its connections look like those of any other client on its server.
     """
     return user in INTERNAL_USERS or any(
-        not environment.accounts.has_users or LOGINS.get(role.name, user) == user
+        not environment.accounts.has_users or role.may_log_in_as(user)
         for role in roles.of(node.spec)
-        if role.name not in (*roles.CORE, roles.PROXY, roles.SITE)
-        if role.name != roles.MONITOR  # `is_client` knows its connections by their name
+        if role.name not in roles.CORE
+        if not (role.is_proxy or role.serves_applications or role.names_connections)
         if any(connection.to == "redis" for connection in role.connections(environment.topology))
     )
 

@@ -51,7 +51,7 @@ def test_named_set_can_have_the_role(edited):
         (LOGIN, f'{LOGIN}name = "shop"', "`typo3.settings --site`"),
         (LOGIN, "", "web1 has the role site, so it needs"),
         (LOGIN, 2 * LOGIN, "typo3 in /etc/shop"),
-        (LOGIN, f'{LOGIN}nodes = ["web1", "web2"]', "`web2` is no node with the role site"),
+        (LOGIN, f'{LOGIN}nodes = ["web1", "web2"]', "`web2` is not a node with the role site"),
     ],
 )
 def test_mistake_is_explained(edited, old, new, error):
