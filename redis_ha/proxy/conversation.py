@@ -121,7 +121,8 @@ class Conversation:
         if self._tail:
             data, self._tail = self._tail + data, b""
         scanner, pending = self._scanner, self.pending
-        parts, start, size, has_write = [], 0, len(data), False
+        parts: list[bytes] = []
+        start, size, has_write = 0, len(data), False
         while start < size and not self.is_refused:
             if self.is_opaque:
                 return b"".join((*parts, data[start:])), has_write or self._has_opaque_write
