@@ -36,6 +36,7 @@ class Client:
     _upstream: ServerChannel | None = None
     _master: Master | None = None
     """The master of its server connection, or of its last one."""
+    _ca = ""
     _lost_s = 0.0
     _was_closed = False
     """That master has closed the connection outside of a planned change."""
@@ -159,7 +160,8 @@ class Client:
             return
         if master is self._master and master.checked_s <= self._lost_s:
             return  # it may be about to step down
-        if master is self._master and self._was_closed:
+        # While TLS is turned on or off, a server also closes connections of the wrong kind.
+        if master is self._master and self._was_closed and self._ca == master.check.ca:
             self._abandon("the master has closed it")
         elif not self._has_its_writes(master):
             self._abandon("the new master may lack its unconfirmed writes")
@@ -175,7 +177,7 @@ class Client:
         except OSError:
             return
         self._needs_replay = self._master is not None
-        self._master, self._was_closed = master, False
+        self._master, self._was_closed, self._ca = master, False, master.check.ca
         self._unconfirmed = self._unconfirmed and master
         master.clients.add(self)
         master.connecting.add(self)

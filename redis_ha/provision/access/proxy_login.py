@@ -14,9 +14,9 @@ from redis_ha.places import CMD
 from redis_ha.provision import guard
 from redis_ha.provision.access.users import next_phase
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.proxy.barrier import CHANNEL as BARRIER
 from redis_ha.roles.users import DEFAULT, PROXY, secret
 
-BARRIER = "__sentinel__:barrier"
 RIGHTS = {
     "+info": "INFO",
     "+client|setname": "CLIENT SETNAME proxy",

@@ -1,6 +1,9 @@
 """Behind the proxy, a planned change is a short delay: each command runs once, and none fails."""
 
+import json
 import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -20,6 +23,7 @@ from redis_ha.guard.server import has_child
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles import guard
 from redis_ha.wait import now_s, pause_until, wait_until
+from tests.earlier_releases import check_out
 from tests.servers import SERVERS
 from tests.suites.conftest import SUMMARY
 from tests.suites.support import interrupted_handover, proxy_clients
@@ -102,6 +106,21 @@ def test_clients_that_never_retry_see_only_a_delay(nodes, programs, rounds, limi
         delay_s = requests.delay_s
         nodes.run("restart", "--rolling")
     limit(delay_s, 0.2)
+
+
+def test_guard_of_the_last_release_drains_the_proxy(nodes, tmp_path):
+    """`up` may have reached the application servers, but not all guards."""
+    environment, earlier = (
+        nodes.environment,
+        check_out("0.11.0", tmp_path, "guard", below="redis_ha"),
+    )
+    code = "import sys, guard.main; guard.main.hand_over(sys.argv[1])"
+    with answered_writes(environment) as writers:
+        for _ in range(3):
+            config = environment.node(wait.wait_settled(environment).master).path(guard.CONFIG)
+            result = subprocess.check_output((sys.executable, "-c", code, config), cwd=earlier)
+            assert "master" in json.loads(result)
+            writers[0].wait_for_more()
 
 
 def test_clients_with_the_new_password_notice_no_rotation(nodes, programs):

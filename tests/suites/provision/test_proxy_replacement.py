@@ -8,6 +8,7 @@ from dataclasses import dataclass
 import pytest
 
 from redis_ha import state
+from redis_ha.cluster.changing import switchover
 from redis_ha.nodes import read_file, write_file
 from redis_ha.nodes.environment import Environment, opened
 from redis_ha.optional.proxy import service as proxy_service
@@ -16,11 +17,18 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT, HAPROXY_CONFIG
 from tests.contract import places
 from tests.earlier_releases import check_out
 from tests.servers import SERVERS
-from tests.suites.support.proxy_writers import KEPT, KEY, Connection, forwarded, writing
+from tests.suites.support.proxy_writers import (
+    KEPT,
+    KEY,
+    Connection,
+    answered_writes,
+    forwarded,
+    writing,
+)
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
-LAST_WITH_HAPROXY = "f3d6f02d"
+LAST_WITH_HAPROXY = "0.11.0"
 INVENTORY = """\
 extends = "default"
 without = ["web1"]
@@ -148,6 +156,15 @@ def test_haproxy_serves_on_if_the_new_proxy_cannot_log_in(installed):
     with installed.undisturbed(), installed.edited(template, "login.password", '"wrong"'):
         assert re.search("HAProxy serves on.* fails: WRONGPASS", installed.text_of("up"))
     assert "does not confirm writes until" in installed.proxy_state()
+
+
+def test_new_guards_drain_haproxy(installed):
+    """The last test has updated the guards, but not the proxy."""
+    with answered_writes(installed.environment) as writers:
+        for _ in range(3):
+            assert switchover.switch_over(installed.environment).timing.by_handover
+            writers[0].wait_for_more()
+    assert installed.program == "haproxy"
 
 
 @pytest.mark.only_on("docker", reason="it needs systemd")
