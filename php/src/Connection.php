@@ -89,7 +89,7 @@ final class Connection
         }
     }
 
-    /** Ask each server for its address from now on. This takes a few microseconds per connection. */
+    /** Ask each server for its address from now on. This takes a few microseconds per request. */
     public static function recordServer(): void
     {
         self::$recordsServer = true;
@@ -180,14 +180,15 @@ final class Connection
                 $this->send($this->redis, [array_shift($login)], $timeoutS);
                 $awaitsFirstReply = false;
             }
-            $commands = [...$login, ...$commands];
+            // The proxy may have moved the connection to another server since the last commands.
+            $commands = [...$login, ...$commands, ...(self::$recordsServer ? [self::CLIENT_INFO] : [])];
             $replies = $this->send($this->redis, $commands, $timeoutS / count($commands) + $blockS);
         } catch (RedisException $exception) {
             $this->close();
             throw $this->unavailable($exception->getMessage(), $awaitsFirstReply);
         }
-        if (end($login) === self::CLIENT_INFO) {
-            $info = (string) $replies[count($login) - 1];
+        if (self::$recordsServer) {
+            $info = (string) array_pop($replies);
             self::$server = preg_match('/ laddr=(\S+):\d+/', $info, $match) ? $match[1] : '';
         }
 
@@ -232,7 +233,6 @@ final class Connection
         return [
             ...($password === '' ? [] : [['AUTH', ...($user === '' ? [] : [$user]), $password]]),
             ['SELECT', $this->settings->database],
-            ...(self::$recordsServer ? [self::CLIENT_INFO] : []),
         ];
     }
 
