@@ -95,7 +95,8 @@ def ipv6(environment: Environment) -> Iterator[dict[str, str]]:
     """Give the containers IPv6 addresses, or yield those that they have."""
     nodes = environment.nodes.values()
     network = f"{project(environment)}-ipv6"
-    prefix = f"fd00:216:{environment.node(JUMP).address.split('.')[2]}::"
+    # Linux would leave out a group that is 0, and the addresses are compared as text.
+    prefix = f"fd00:216:1{environment.node(JUMP).address.split('.')[2]}::"
     created = docker("network", "create", "--ipv6", "--subnet", f"{prefix}/64", network)
     try:
         if created:
