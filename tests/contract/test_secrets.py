@@ -22,7 +22,9 @@ CONSOLE_FILES = (
 HAS_PHP = any(locate(f"php-fpm{version}") for version in ("", *VERSIONS))
 SITE_FILES = {"sessions.json"} if locate("nginx") and HAS_PHP else set()
 FILES_WITH_PASSWORDS = (
-    {"secrets.json", "redis.conf", "sentinel.conf", "guard.conf"} | CONSOLE_FILES | SITE_FILES
+    {"secrets.json", "proxy.json", "redis.conf", "sentinel.conf", "guard.conf"}
+    | CONSOLE_FILES
+    | SITE_FILES
 )
 """The only files that contain passwords."""
 
