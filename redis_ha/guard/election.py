@@ -44,13 +44,15 @@ class Announcer:
                     self.senders.setdefault(sentinel, sender)
 
     def announce(self, master: str, epoch: int, only: Connection | None = None) -> bool:
-        """Announce a master; return True if any Sentinel then has this epoch or a later one."""
+        """Announce a master; return True if any Sentinel then has it, or has a later epoch."""
         read_back = ("SENTINEL", "MASTER", self._config.master_name)
         sentinels = [sentinel for sentinel in self.senders if only in (None, sentinel)]
         replies = exchange(
             {sentinel: (self._hello(sentinel, master, epoch), read_back) for sentinel in sentinels}
         )
-        return any(int(pairs(fields)["config-epoch"]) >= epoch for _, fields in replies.values())
+        states = (pairs(fields) for _, fields in replies.values())
+        known = [(int(state["config-epoch"]), state["ip"]) for state in states]
+        return (epoch, master) in known or any(other > epoch for other, _ in known)
 
     def _hello(self, sentinel: Connection, master: str, epoch: int) -> Command:
         sender = self.senders[sentinel]

@@ -368,6 +368,13 @@ def test_master_keeps_its_role_if_it_may_not_ask_for_votes(start):
     assert not bench.sent(old, DEMOTE)
 
 
+def test_announcement_fails_if_the_sentinels_take_only_its_epoch(start, monkeypatch):
+    bench = start(hands_over=True)
+    monkeypatch.setattr("tests.unit.guard.simulation.sentinel.Sentinel._switch", lambda *_: None)
+    faults.crash(old := bench.nodes[0])
+    assert "ignored the announcement" in outcome(bench, old)
+
+
 def test_ignored_announcement_is_no_success_and_ends_the_claim(start):
     bench = start(hands_over=True, sentinels="ignore")
     old, new, _ = bench.nodes
