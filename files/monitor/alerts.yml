@@ -90,7 +90,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.set }}: database {{ $labels.db }} has lost more than half of its keys"
-          description: It was flushed, or many keys were deleted. `redis-ha history --inventory {{ $labels.set }}` lists that, and `redis-ha restore --without ID --inventory {{ $labels.set }}` undoes it and keeps the later writes.
+          description: It was flushed, or many keys were deleted. `redis-ha history --inventory {{ $labels.set }}` lists that, and `redis-ha restore --without ID --inventory {{ $labels.set }}` undoes it and keeps the later writes. Rebuilt servers have no history, and need `redis-ha restore BACKUP --inventory {{ $labels.set }}`.
 
       - alert: RedisHaMonitorBlind
         expr: >-

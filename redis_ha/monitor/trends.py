@@ -27,6 +27,14 @@ FAILOVER_WINDOW_S, MOST_FAILOVERS = 3600, 5
 YOUNG_S = 3
 """A server with less uptime has started since the previous reading."""
 SEE_EVENTS = f"`{CMD} events` and `{CMD} logs.redis` show the cause"
+UNDO = (
+    f"`{CMD} history` lists flushes, and `{CMD} restore --without ID` undoes one and keeps the "
+    "later writes"
+)
+WITHOUT_HISTORY = (
+    "; but all servers have just started: if they were rebuilt, they have no history, and only "
+    f"`{CMD} restore BACKUP` brings the keys back"
+)
 
 
 class Window:
@@ -128,10 +136,10 @@ class Trends:
                     "client deleted them instead",
                 )
             else:
+                is_new = all((node.uptime_s or 0) < KEY_WINDOW_S for node in snapshot.nodes)
                 yield Diagnosis(
                     f"database {number} has lost {most - keys:,} of its {most:,} keys",
-                    fix=f"`{CMD} history` lists flushes, and `{CMD} restore --without ID` undoes "
-                    "one and keeps the later writes",
+                    fix=UNDO + (WITHOUT_HISTORY if is_new and not is_flushed else ""),
                 )
 
     def _recent_evictions(self, master: RedisState) -> int:

@@ -43,6 +43,7 @@ def watch(fake):
             fake.sleep(INTERVAL_S)
         return [line.partition("; ")[0] for line in lines]
 
+    watch.lines = lines
     assert watch() == ["[info] STARTED: the monitor is running"]
     return watch
 
@@ -103,6 +104,18 @@ def test_loss_of_precious_keys_is_reported_once(fake, watch, keys, flushes, coun
         watch(10)
         == [f"[critical] EVENT: database 5 has lost {keys:,} of its {keys:,} keys"] * count
     )
+
+
+@pytest.mark.parametrize(("age_s", "names_backup"), [(0, True), (300, False)])
+def test_loss_of_keys_on_new_servers_names_the_backup(fake, watch, age_s, names_backup):
+    fake.sleep(age_s)
+    info = fake.master.info
+    fake.master.info = lambda: info() | {"db5": "keys=1000,expires=0"}
+    watch()
+    fake.master.info = info
+    watch(10)
+    (line,) = watch.lines
+    assert ("restore BACKUP" in line) == names_backup
 
 
 def with_info(fake, **fields):
