@@ -41,34 +41,33 @@ def require_permission(environment: Environment, command: str, confirm: str) -> 
     Raises:
         RedisHaError: it is not allowed or not confirmed; nothing was changed.
     """
+    if problem := missing_permission(environment, command):
+        raise RedisHaError(problem)
+    name = environment.topology.name
+    if is_production(environment) and confirm != name:
+        raise RedisHaError(f"`{command}` on `{name}` needs a confirmation: add `--confirm {name}`")
+
+
+def missing_permission(environment: Environment, command: str) -> str:
+    """Return how to allow a command on existing machines; empty if nothing is missing."""
     from redis_ha.inventory.hosts import Hosts
 
-    if not is_production(environment):
-        return
-    name = environment.topology.name
-    if command not in environment.topology.table(Hosts).allow:
-        raise RedisHaError(
-            f"`{command}` disturbs clients or deletes data, and is not allowed on the machines of "
-            f"`{name}`; if it should be, add it to `allow` in the table [hosts] of "
-            f"{environment.topology.path}"
-        )
-    if confirm != name:
-        raise RedisHaError(f"`{command}` on `{name}` needs a confirmation: add `--confirm {name}`")
+    topology = environment.topology
+    if not is_production(environment) or command in topology.table(Hosts).allow:
+        return ""
+    return (
+        f"`{command}` disturbs clients or deletes data, and is not allowed on the machines of "
+        f"`{topology.name}`; if it should be, add it to `allow` in the table [hosts] of "
+        f"{topology.path}"
+    )
 
 
 def restore_confirmation(environment: Environment, confirm: str, *, yes: bool) -> Confirm:
     """Return the function that confirms a `restore`. On existing machines it never asks.
 
     Raises:
-        RedisHaError: as for `require_permission`. `--yes` alone is a released form, and only warns.
+        RedisHaError: as for `require_permission`. `--yes` stands for the name.
     """
-    if not is_production(environment):
-        return output.confirm(yes=yes)
-    if yes and not confirm:
-        output.note(
-            "warning: `--yes` replaces the data of production servers without permission; add "
-            f"`restore` to `hosts.allow`, and use `--confirm {environment.topology.name}`"
-        )
-    else:
-        require_permission(environment, "restore", confirm)
-    return output.confirm(yes=True)
+    name = environment.topology.name if yes else ""
+    require_permission(environment, "restore", confirm or name)
+    return output.confirm(yes=yes or is_production(environment))

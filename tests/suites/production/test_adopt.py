@@ -290,7 +290,11 @@ class TestSetOfAnotherTool:
     def test_daily_restore(self, machines: Machines, servers: Environment) -> None:
         with redis_client(servers, master_of(servers)) as client:
             client.delete(*KEYS)
+        path = machines.inv.inventory
+        text = path.read_text()
+        path.write_text(text.replace("[hosts]\n", '[hosts]\nallow = ["restore"]\n'))
         ok(machines.inv("restore", str(max(WORKSPACE.glob(f"backups/{NAME}-*"))), "--yes"))
+        path.write_text(text)
         assert_keys(servers)
 
     @pytest.mark.week

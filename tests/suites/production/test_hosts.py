@@ -47,7 +47,7 @@ def test_refused_login_has_one_line(machines: Machines) -> None:
 def inv(machines: Machines) -> Inv:
     """Return the command for the machines, on which the servers run."""
     machines.accept_host_keys()
-    inv = machines.inventory()
+    inv = machines.inventory(allow='["failover", "restore"]')
     up = inv("up")
     assert up.status == 0, up.err
     assert PASSWORD not in up.out + up.err

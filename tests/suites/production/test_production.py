@@ -59,7 +59,8 @@ DAILY_WORK = (
 def inv(machines: Machines) -> Inv:
     roles = ["proxy", "web", *(() if NEEDS["TYPO3"]() else ("typo3",))]
     tables = TABLES.format(address=machines.addresses[JUMP], roles=roles)
-    command = machines.inventory(tables, allow='["failover", "benchmark", "write-and-read"]')
+    allow = '["failover", "benchmark", "restore", "write-and-read"]'
+    command = machines.inventory(tables, allow=allow)
     machines.accept_host_keys()
     with command.start("up") as process:  # the packages take longer than other commands may
         output = process.communicate()

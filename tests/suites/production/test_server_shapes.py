@@ -80,7 +80,8 @@ def inv(machines, prefix):
         lambda: ".113/" in shell(machines, "ip address"), what="the late address", timeout_s=120
     )
     machines.accept_host_keys()
-    inv = machines.inventory(TABLES + FIREWALL.format(prefix=prefix), allow='["failover", "down"]')
+    allow = '["failover", "down", "restore"]'
+    inv = machines.inventory(TABLES + FIREWALL.format(prefix=prefix), allow=allow)
     numbers = iter(range(111, 114))
     text = re.sub(
         r"(?m)^address = (.+)",

@@ -53,7 +53,7 @@ def inv(machines: Machines) -> Inv:
     )
     for_each(machines.environment.sentinel_nodes, lambda node: shell(machines, download, node.name))
     machines.accept_host_keys()
-    return machines.inventory(f'packages = "{FOLDER}"\npackage_wait_s = 2\n')
+    return machines.inventory(f'packages = "{FOLDER}"\npackage_wait_s = 2\n', allow='["restore"]')
 
 
 @pytest.mark.parametrize("words", OBSTACLES)

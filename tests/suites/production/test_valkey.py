@@ -22,7 +22,7 @@ from tests.suites.support.machines import (
 __all__ = ["machines"]
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 VALKEY = '[redis]\nproduct = "valkey"\n'
-ALLOW = '["failover", "down --purge-data"]'
+ALLOW = '["failover", "restore", "down --purge-data"]'
 PIN = "/etc/apt/preferences.d/valkey"
 
 

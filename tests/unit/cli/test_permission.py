@@ -32,9 +32,8 @@ def test_own_nodes_need_no_permission() -> None:
     require_permission(builders.folders(Path()), "down --purge", "")
 
 
-def test_restore_with_yes_only_warns(capsys: pytest.CaptureFixture[str]) -> None:
-    assert restore_confirmation(machines(), "", yes=True)("a question")
-    assert "warning" in capsys.readouterr().err
+def test_yes_stands_for_the_name_in_a_permitted_restore(capsys: pytest.CaptureFixture[str]) -> None:
+    assert restore_confirmation(machines("restore"), "", yes=True)("a question")
     assert restore_confirmation(machines("restore"), "default", yes=False)("a question")
     assert not restore_confirmation(builders.folders(Path()), "", yes=False)("a question")
     assert not capsys.readouterr().err
@@ -42,7 +41,7 @@ def test_restore_with_yes_only_warns(capsys: pytest.CaptureFixture[str]) -> None
 
 @pytest.mark.parametrize(
     ("allowed", "typed", "yes"),
-    [((), "default", True), (("restore",), "x", True)],
+    [((), "", True), ((), "default", True), (("restore",), "x", True)],
 )
 def test_other_forms_of_restore_need_the_permission(allowed, typed, yes) -> None:
     with pytest.raises(RedisHaError, match=r"is not allowed|needs a confirmation"):
