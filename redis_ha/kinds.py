@@ -93,6 +93,7 @@ class Kind(StrEnum):
     REFUSAL = "refusal", SERVICE, "a server replies with another error"
     MASTERS = "masters", SERVICE, "there is no master, or more than one"
     WAITING = "waiting", SERVICE, "the guards cannot tell which node has the newest data"
+    BLANK = "blank", SERVICE, "all servers of a known set have lost their data", SSH
     MOVE = "move", SERVICE, "a move from another server is unfinished", SSH
     NOT_APPLIED = "not_applied", SERVICE, "the inventory has other servers than the set", SSH
     HELD = "held", SERVICE, "a Redis waits until its guard admits it"

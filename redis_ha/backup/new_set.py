@@ -4,23 +4,57 @@ import hashlib
 import shlex
 
 from redis_ha import state
-from redis_ha.backup import restore, source, transfer
+from redis_ha.backup import restore, scheduled, source, transfer
 from redis_ha.backup.plan import SESSIONS
 from redis_ha.backup.source import Source
 from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each, for_reachable
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import ConfirmationNeeded, Diagnosis, RedisHaError
+from redis_ha.kinds import Kind
 from redis_ha.nodes import read_from_all
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.unfinished_move import GATE
 from redis_ha.places import CMD
 from redis_ha.provision import first_master
+from redis_ha.provision.plan import Confirm
 from redis_ha.provision.scripts import ScriptRun
 
 PLACED = "backup-placed"
 """The file in the folder of an environment with the digest of its backup, until the set is up."""
 WANTED = "backup-wanted"
 """The file there with the path of that backup. It exists from the start of the command."""
+
+
+def diagnose_blank(environment: Environment) -> Diagnosis | None:
+    """Return the way back to the data, if all servers of a known set are blank."""
+    if not first_master.are_blank(environment):
+        return None
+    listings = scheduled.listings(environment)
+    newest = max(listings, key=lambda listing: listing.newest_with_keys.path.name, default=None)
+    fix = f"`{CMD} up --from BACKUP` starts it with a backup"
+    if newest:
+        file = newest.newest_with_keys
+        fix = (
+            f"`{CMD} up --from {shlex.quote(newest.name(file))}` starts it with the newest good "
+            f"backup{newest.keys(file)}"
+        )
+        if earlier := newest.before_loss(file):
+            fix += f", which follows a sudden loss; the last before it is {newest.line(earlier)}"
+    return Diagnosis(first_master.BLANK, fix=fix, kind=Kind.BLANK)
+
+
+def confirm_blank(environment: Environment, confirm: Confirm) -> None:
+    """Ask before an empty set takes the place of one that had data.
+
+    Raises:
+        ConfirmationNeeded: it was not confirmed; nothing was changed.
+    """
+    blank = diagnose_blank(environment)
+    if blank and not confirm(f"{blank}\nThis command would start it empty."):
+        raise ConfirmationNeeded(
+            f"{blank.problem}; nothing was changed",
+            fix=f"{blank.fix}; `{CMD} up --yes` starts it empty",
+        )
 
 
 def begin(environment: Environment, file: Source) -> None:

@@ -16,12 +16,16 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.provision import other_instances, pending_edits
+from redis_ha.provision.plan import Confirm, never_confirm
 from redis_ha.text import printable
 
 
 @dataclass(frozen=True)
 class RestoreRequest:
     """The options of `restore`, as they were typed.
+
+    Args:
+        confirm_latest: as `confirm` of `scheduled.opened`.
 
     Raises:
         RedisHaError: they select no form, or an id is malformed.
@@ -31,6 +35,7 @@ class RestoreRequest:
     until: str
     without: str
     key: Key
+    confirm_latest: Confirm = never_confirm
 
     def __post_init__(self) -> None:
         if not (self.file or self.until or self.without):
@@ -63,7 +68,8 @@ class RestoreRequest:
             other_instances.require_separate(environment, touches_data=not self.without)
             if self.file:
                 path = Path(self.file).expanduser()
-                file = stack.enter_context(scheduled.opened(environment, path, self.key))
+                opened = scheduled.opened(environment, path, self.key, self.confirm_latest)
+                file = stack.enter_context(opened)
                 planning = restore.planned(environment, file, log, is_check=is_check)
             elif self.until:
                 at_s = history.parse_time(self.until, datetime.now().astimezone())

@@ -82,14 +82,19 @@ def _is_empty(path: Path) -> bool:
     return path.is_file() and not path.stat().st_size
 
 
+def lost_databases(had: Counts, has: Counts) -> list[int]:
+    """Return the databases that have lost most of their keys."""
+    return [number for number, keys in had.items() if has.get(number, 0) < keys * KEY_LOSS_RATIO]
+
+
 def with_losses(result: BackupResult, before: str, after: str) -> BackupResult:
     """Record the sudden losses between two backups.
 
     A loss takes the place of earlier ones in its database, unless those were much larger. So a
     cache that is flushed every day keeps one file, and does not displace the sessions' backup.
     """
-    had, has = result.counts.get(before, {}), result.counts[after]
-    lost = [number for number, keys in had.items() if has.get(number, 0) < keys * KEY_LOSS_RATIO]
+    had = result.counts.get(before, {})
+    lost = lost_databases(had, result.counts[after])
     losses = {
         file: [
             number

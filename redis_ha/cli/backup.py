@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -10,7 +11,13 @@ from redis_ha.cli import output, status
 from redis_ha.cli.effects import Values, read_only, validated_by
 from redis_ha.cli.options import Option
 from redis_ha.cli.output import note, print_json, progress, say, short_path, verdict
-from redis_ha.cli.permission import CONFIRM, is_production, require_permission, restore_confirmation
+from redis_ha.cli.permission import (
+    CONFIRM,
+    is_production,
+    missing_permission,
+    require_permission,
+    restore_confirmation,
+)
 from redis_ha.cli.task import TaskGroup, environment_task, server_task
 from redis_ha.errors import RedisHaError
 from redis_ha.places import CMD
@@ -93,7 +100,7 @@ def _check_form(values: Values) -> None:
         ),
         **KEY_OPTIONS,
         "check": "load the data into a temporary server and show the steps, without changes",
-        "yes": "do not ask for confirmation; also sufficient on production servers",
+        "yes": "do not ask for confirmation; on production servers it replaces `--confirm`",
         "confirm": CONFIRM,
     },
     words=("file",),
@@ -115,17 +122,19 @@ def restore(
     """Replace all data with a backup, or undo a mistake.
 
     Shows the plan and asks for confirmation, unless you pass --yes.
-    On production servers it never asks. It needs either --confirm and
-    `restore` in `hosts.allow`, or only --yes, which prints a warning.
+    On production servers it needs `restore` in `hosts.allow`, and --confirm or
+    --yes. There it asks only if `NODE:latest` follows a sudden loss of keys.
     The old data stay on the nodes, and are put back if the set fails to start.
     With --without no server stops: the deleted keys are merged back in.
     """
     from redis_ha.backup.request import RestoreRequest
     from redis_ha.encryption import Key
 
-    request = RestoreRequest(file, until, without, Key(key, key_command))
+    request = RestoreRequest(file, until, without, Key(key, key_command), output.confirm(yes=yes))
     if check:
         _preview(environment, request)
+        if problem := missing_permission(environment, "restore"):
+            note(f"warning: {problem}")
     elif is_production(environment) and not (yes or confirm):
         _preview(environment, request)
         require_permission(
@@ -149,7 +158,11 @@ def _shown_plan(
 
 
 def _preview(environment: Environment, request: RestoreRequest) -> None:
-    with _shown_plan(environment, request, is_check=True):
+    def show(question: str) -> bool:
+        note(f"warning: {question}")
+        return True
+
+    with _shown_plan(environment, replace(request, confirm_latest=show), is_check=True):
         pass
 
 

@@ -145,7 +145,7 @@ def up(
     request = replace(run.request, confirm=confirm, only_required=only_required)
     run = replace(run, request=request)
     _log_in(run)
-    opened = scheduled.opened(environment, *backup) if backup else nullcontext()
+    opened = scheduled.opened(environment, *backup, confirm) if backup else nullcontext()
     lock = environment.changing(may_downgrade=request.may_downgrade)
     with opened as file, lock, display, _reporting_changes(run):
         nodes = _start_nodes(run, file)
@@ -160,9 +160,13 @@ def up(
 
 
 def start_nodes(run: ScriptRun) -> ScriptRun:
-    """Do what `up` does before provisioning; return the run for that. The caller holds the lock."""
+    """Start the nodes for a move, and return the run that provisions them. It needs the lock."""
     _log_in(run)
-    return _start_nodes(run, None).run
+    return _start_nodes(_accepting_blank(run), None).run
+
+
+def _accepting_blank(run: ScriptRun) -> ScriptRun:
+    return replace(run, request=replace(run.request, accepts_blank=True))
 
 
 def _start_nodes(run: ScriptRun, file: Source | None) -> _StartedNodes:
@@ -174,6 +178,9 @@ def _start_nodes(run: ScriptRun, file: Source | None) -> _StartedNodes:
     usable = replace(run, environment=run.environment.without(unusable))
     if file:
         new_set.require_new(usable.environment, file)
+    elif not run.request.accepts_blank:
+        new_set.confirm_blank(usable.environment, run.request.confirm)
+    usable = _accepting_blank(usable)
     with replacement.previous_set(usable.environment) as previous:
         usable = checks.before_change(usable, Scope.NODES, previous)
         left_running = [*application_servers.left_running(usable.environment)] if previous else []

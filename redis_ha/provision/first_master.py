@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from redis_ha import state
 from redis_ha.cluster.changing import gate, wait
 from redis_ha.cluster.changing.deadline import Deadline
 from redis_ha.cluster.changing.gate import Stop
@@ -18,10 +19,11 @@ from redis_ha.cluster.judging.guards import GuardedSet
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
-from redis_ha.errors import CheckFailed, DataUnclear, RedisHaError
+from redis_ha.errors import CheckFailed, ConfirmationNeeded, DataUnclear, RedisHaError
 from redis_ha.guard.timing import recovery_s
 from redis_ha.nodes import Node, facts, read_file, uploaded
 from redis_ha.nodes.environment import Environment
+from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines
 from redis_ha.provision import current_master, other_instances, stored_data
 from redis_ha.provision.files import DATA
@@ -31,6 +33,7 @@ from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.wait import poll
 
 UNCLEAR = "cannot determine which node has the newest data"
+BLANK = "the set was installed before, but none of its servers has data now"
 COUNT_SCRIPT = "provision/redis/count-keys.sh"
 DECIDE_S = 30.0
 """Maximum time for the guards to find a master when all of them are running."""
@@ -102,6 +105,27 @@ def read_stored(environment: Environment, node: Node) -> StoredData:
     return StoredData(node.name, max(loaded, default=None), snapshot, old_role)
 
 
+def are_blank(environment: Environment) -> bool:
+    """Return True if production servers had this set, and all of them have lost its data.
+
+    Raises:
+        RedisHaError: a server cannot be asked.
+    """
+    is_known = (environment.folder / state.APPLIED).exists()
+    if not (is_known and isinstance(environment.provider, ExistingMachines)):
+        return False
+    return all(_is_blank(environment, node) for node in environment.redis_nodes)
+
+
+def _is_blank(environment: Environment, node: Node) -> bool:
+    """Return False for a running Redis of the set, and for one that need not have files."""
+    if read_stored(environment, node).exists:
+        return False
+    if REDIS in other_instances.not_installed(node):
+        return True
+    return environment.topology.redis.is_append_only and not node.units.is_active(REDIS)
+
+
 def _newest_snapshot(node: Node, changed_s: Mapping[str, float]) -> StraySnapshot | None:
     """Return the newest snapshot with keys. A new package's Redis leaves an empty one behind."""
     for name in sorted(changed_s, key=changed_s.__getitem__, reverse=True):
@@ -152,6 +176,7 @@ def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
 
     Raises:
         DataUnclear: data without a mark may be the newest, and the request selects no node.
+        ConfirmationNeeded: all data are gone, and nobody has agreed to an empty set.
     """
     environment = run.environment
     named = current_master.find_master(environment, snapshot)
@@ -160,6 +185,10 @@ def choose(run: ScriptRun, snapshot: Snapshot) -> DataChoice:
         return DataChoice(named)
     results = for_each(environment.redis_nodes, lambda node: read_stored(environment, node))
     stored = [result for result in results.values() if result.exists]
+    if not (stored or run.request.accepts_blank) and are_blank(environment):
+        raise ConfirmationNeeded(
+            f"{BLANK}, so none was started", fix=f"`{CMD} up` names the newest backup"
+        )
     if data_from:
         return _selected(data_from, stored, snapshot)
     if not _guards_can_decide(named, list(results.values())):

@@ -25,6 +25,8 @@ class ProvisionRequest:
             operators, which its lock keeps out since.
         keys_fit: `up` has already checked that the keys fit the new settings, so stopped servers
             need not be started for that check.
+        accepts_blank: servers that have lost all data may start: they get other data, or the
+            operator has agreed to an empty set.
         data_from: the node whose data to keep if the newest data cannot be determined.
         confirm: asks for confirmation of a change that affects users; not called by a check.
         confirm_tls: the same for a change of TLS that locks other clients out.
@@ -40,6 +42,7 @@ class ProvisionRequest:
     only_required: bool = False
     is_agreed: bool = False
     keys_fit: bool = False
+    accepts_blank: bool = False
     data_from: str | None = None
     confirm: Confirm = never_confirm
     confirm_tls: Confirm = never_confirm

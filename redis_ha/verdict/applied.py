@@ -1,9 +1,11 @@
 """If the inventory is not applied yet, report only that."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from redis_ha import roles
+from redis_ha.backup import new_set
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.files import NODES
@@ -35,6 +37,8 @@ def read(environment: Environment) -> Records | Diagnosis:
 
 def compare(environment: Environment, recorded: Records | Diagnosis, verdict: Verdict) -> Verdict:
     """Return the verdict, led by a finding if the inventory is not the applied one."""
+    if blank := _blank_servers(environment, verdict):
+        return replace(verdict, findings=[blank], connectivity_problem=None)
     if isinstance(recorded, Diagnosis):
         return _led_by(recorded, verdict)
     topology, applied = environment.whole.topology, recorded.applied
@@ -54,6 +58,14 @@ def compare(environment: Environment, recorded: Records | Diagnosis, verdict: Ve
     added = {spec.name for spec in new.values() if records.place(spec) not in places}
     obstacles = verdict.obstacles and [finding]
     return _led_by(finding, replace(_without_symptoms(verdict, added), obstacles=obstacles))
+
+
+def _blank_servers(environment: Environment, verdict: Verdict) -> Diagnosis | None:
+    """Return the finding that explains all others, whose advice would lead to an empty set."""
+    with suppress(RedisHaError):  # a node that cannot be asked may have the data
+        if not verdict.snapshot.masters:
+            return new_set.diagnose_blank(environment.whole)
+    return None
 
 
 def _changes(applied: Record, topology: Inventory) -> Iterator[str]:

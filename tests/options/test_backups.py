@@ -47,7 +47,10 @@ def test_restore_replaces_the_keys_only_when_confirmed(inv, fake):
 
 @covers("restore --confirm")
 def test_restore_of_production_servers(inv, production):
+    assert "add it to `allow`" in inv("restore saved.rdb --check").err
+    assert "add it to `allow`" in inv("restore saved.rdb --yes", status=2).error
     production.change(Hosts(allow=("restore",)))
+    assert "`allow`" not in inv("restore saved.rdb --check").err
     assert "--confirm default" in inv("restore saved.rdb", status=2).error
     inv("restore saved.rdb --confirm default")
     assert production.keys() == [SAVED] * 3
