@@ -244,14 +244,15 @@ class Kind(StrEnum):
     NO_HANDOVER = "no_handover", WARNING, "the hand-over is impaired", SSH
     OLD_PROGRAM = "old_program", WARNING, "a server or a proxy runs a replaced program", SSH
     RELEASE = "release", WARNING, "the nodes run a different release of redis-ha", SSH
-    BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup (only `monitor`)"
-    BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed (only `monitor`)"
+    BACKUP_LATE = "backup_late", WARNING, "there is no recent good backup"
+    BACKUP_FAILED = "backup_failed", WARNING, "the last backup has failed"
     BACKUP_NOT_LOADED = (
         "backup_not_loaded",
         WARNING,
-        "the last backup was not verified by loading it (only `monitor`)",
+        "the last backup was not verified by loading it",
     )
-    BACKUP_NOT_COPIED = "backup_not_copied", WARNING, "`backup.after` has failed (only `monitor`)"
+    BACKUP_NOT_COPIED = "backup_not_copied", WARNING, "`backup.after` has failed, or has not ended"
+    NOT_DELIVERED = "not_delivered", WARNING, "a monitor's alerts or heartbeats do not arrive", SSH
 
     NO_MASTER = "no_master", OBSTACLE, "no master answers, so there is none to replace"
     NO_MAJORITY = "no_majority", OBSTACLE, "too few Sentinels would remain to elect a leader"

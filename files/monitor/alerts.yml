@@ -10,7 +10,7 @@ groups:
       - record: redis_ha:planned
         expr: >-
           count by (instance, set) (
-            redis_ha_uptime_seconds < 15 or redis_ha_problem{kind="loading"}
+            redis_ha_uptime_seconds < 15 or redis_ha_problem{kind="loading"} or redis_ha_command_running == 1
             or (redis_ha_warning{kind="maintenance"} unless redis_ha_warning{kind="maintenance"} offset 4h)
           )
 
@@ -155,8 +155,10 @@ groups:
       - alert: RedisHaRestarting
         # The name of a Sentinel has a port. Commands restart it more often, for each new certificate.
         expr: >-
-          resets(redis_ha_uptime_seconds{server!~".*:.*"}[15m]) >= 4
-          or resets(redis_ha_uptime_seconds[15m]) >= 8
+          (
+            resets(redis_ha_uptime_seconds{server!~".*:.*"}[15m]) >= 4
+            or resets(redis_ha_uptime_seconds[15m]) >= 8
+          ) unless on (instance, set) max_over_time(redis_ha_command_running[15m]) == 1
           or max_over_time(redis_ha_uptime_seconds[5m]) < 15
           and last_over_time(redis_ha_uptime_seconds[5m] offset 5m)
         for: 30s

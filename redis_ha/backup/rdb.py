@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from redis_ha import encryption, proc
+from redis_ha import debug, encryption, proc
 from redis_ha.backup import result, retention, transfer, trial
 from redis_ha.backup.result import BackupResult
 from redis_ha.backup.temporary_server import spare_memory
@@ -84,9 +84,9 @@ def take(environment: Environment, folder: Path | None = None, log: Log = no_log
     record = result.path(folder, name)
     try:
         file, counts = _save(environment, folder, log)
-    except RedisHaError as error:
+    except BaseException as error:
         with suppress(Unwritable):
-            reason = environment.masked(str(error))
+            reason = environment.masked(_reason(error))
             result.write(record, replace(result.read(record), attempt_s=time.time(), error=reason))
         raise
     last, now_s = result.read(record), time.time()
@@ -99,10 +99,18 @@ def take(environment: Environment, folder: Path | None = None, log: Log = no_log
         size=file.size,
         keys=file.keys,
         after_error=last.after_error if settings.after else "",  # until the command has worked
+        uncopied_s=(last.uncopied_s or now_s) if settings.after else None,
         counts=last.counts | {file.path.name: counts},
     )
     result.write(record, _rotate(file.path, name, new, settings.keep, log))
     return file
+
+
+def _reason(error: BaseException) -> str:
+    """Return why a step has ended. systemd's time limit arrives as an interrupt."""
+    if isinstance(error, KeyboardInterrupt):
+        return "it was stopped before its end"
+    return str(error) if isinstance(error, RedisHaError) else debug.describe(error)
 
 
 def _rotate(path: Path, name: str, last: BackupResult, keep: int, log: Log) -> BackupResult:
@@ -143,7 +151,10 @@ def run_after(environment: Environment, file: BackupFile) -> None:
         reason = f"`backup.after` ended with status {error.status}: {output}"
         result.write(record, replace(last, after_error=reason))
         raise CheckFailed(reason, fix="the backup itself is good") from None
-    result.write(record, replace(last, after_error=""))
+    except BaseException as error:
+        result.write(record, replace(last, after_error=f"`backup.after`: {_reason(error)}"))
+        raise
+    result.write(record, replace(last, after_error="", uncopied_s=None))
 
 
 def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile, Counts]:

@@ -23,6 +23,7 @@ class BackupResult:
         error: why the last attempt failed.
         good_s, file, size, keys: the last good backup. `keys` is None if no server has loaded it.
         after_error: why `backup.after` failed for it.
+        uncopied_s: since when backups have waited for `backup.after` to succeed.
         counts: for each file, the number of keys in each database.
         losses: for each file, the databases that lost most of their keys before the next backup.
     """
@@ -34,6 +35,7 @@ class BackupResult:
     size: int = 0
     keys: int | None = None
     after_error: str = ""
+    uncopied_s: float | None = None
     counts: dict[str, dict[int, int]] = field(default_factory=dict)
     losses: dict[str, list[int]] = field(default_factory=dict)
 

@@ -104,10 +104,12 @@ def serve(
 
 def _notify_forever(source: Source, sources: Mapping[str, Any]) -> None:
     """Send the notifications. Servers without an inventory have no command for them."""
+    from redis_ha.monitor import delivery
     from redis_ha.monitor.notifier import Notifier, checking
     from redis_ha.monitor.outbox import Outbox
 
-    outbox = Outbox(source.sender, note, source.store("outbox"))
+    deliveries = delivery.Deliveries(source.store(delivery.SUBJECT))
+    outbox = Outbox(source.sender, note, source.store("outbox"), deliveries)
     notifier = Notifier(source.find, outbox, source.proxies, suggestions.completed)
     try:
         with (

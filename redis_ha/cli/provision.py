@@ -177,7 +177,17 @@ def _selected_roles(environment: Environment, role: str) -> list[Role]:
             application_servers.require_none_skipped(environment, selected)
     if any(one.is_clustered for one in selected):
         application_servers.require_no_lockout(environment)
+        monitor = roles.registry()[roles.MONITOR]
+        if monitor not in selected and _has_running_monitors(environment):
+            selected = [*selected, monitor]  # it compares the servers with its own settings
     return selected
+
+
+def _has_running_monitors(environment: Environment) -> bool:
+    nodes = environment.nodes_with(roles.MONITOR)
+    return bool(nodes) and all(
+        node.is_machine and node.units.is_active(roles.MONITOR) for node in nodes
+    )
 
 
 @contextmanager

@@ -19,6 +19,18 @@ def calls(node: RedisState, command: str) -> int:
     return int(node.info.get(f"cmdstat_{command}", {}).get("calls", 0))
 
 
+class NewStart:
+    """Notices that a command has started the set anew, as from a backup."""
+
+    def __init__(self) -> None:
+        self._run_ids: set[object] = set()
+
+    def observe(self, snapshot: Snapshot, *, has_command: bool) -> bool:
+        """Return True if a command is at work, and the master did not run in the last snapshot."""
+        known, self._run_ids = self._run_ids, {node.info.get("run_id") for node in snapshot.nodes}
+        return has_command and snapshot.masters[0].info.get("run_id") not in known
+
+
 class MasterChanges:
     """The changes of master between snapshots; `counts` has their number by kind."""
 
@@ -27,18 +39,20 @@ class MasterChanges:
         self.master: str | None = None
         self._traces: dict[str, tuple[str, int]] = {}
         self._announced_s: dict[str, float] = {}
+        self._new_start = NewStart()
 
-    def observe(self, snapshot: Snapshot) -> None:
+    def observe(self, snapshot: Snapshot, *, has_command: bool = False) -> None:
         """Update the counts from the next snapshot."""
         for node in snapshot.nodes:
             if node.info:
                 self._note_announcement(node)
-        if snapshot.master in (None, self.master):
-            return
         # An aborted hand-over promotes a server for a moment, but no client is sent to it.
-        if snapshot.master != snapshot.named_master():
+        if not snapshot.master or snapshot.master != snapshot.named_master():
             return
-        if self.master:
+        is_new_start = self._new_start.observe(snapshot, has_command=has_command)
+        if snapshot.master == self.master:
+            return
+        if self.master and not is_new_start:
             age_s = now_s() - self._announced_s.get(str(snapshot.master), -math.inf)
             self.counts[SWITCHOVER if age_s < ANNOUNCED_S else FAILOVER] += 1
         self.master = snapshot.master

@@ -17,9 +17,10 @@ from redis_ha.backup import scheduled
 from redis_ha.cluster.judging.existing import ExistingNode, ExistingProvider, ServerSpec
 from redis_ha.concurrency import run_each
 from redis_ha.errors import RedisHaError
+from redis_ha.guard.view import MAINTENANCE_HOURS
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import Backup, Monitor, tables
-from redis_ha.nodes import read_from_all, write_file
+from redis_ha.nodes import audit, lease, read_from_all, write_file
 from redis_ha.nodes.accounts import Account, Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
@@ -58,10 +59,23 @@ class MonitorNode:
 
     def expects_new_nodes(self) -> bool:
         """Return True while `up` adds or removes servers, which the credentials do not show yet."""
-        try:
-            return 0 <= time.time() - Path(self.change_marker).stat().st_mtime < CHANGE_S
-        except OSError:
-            return False
+        return _is_younger(self.change_marker, CHANGE_S)
+
+
+def is_command_running() -> bool:
+    """Return True while a command renews its lock on this machine, and for a moment after that.
+
+    A command that someone has forgotten at a question counts only as long as a maintenance.
+    """
+    is_renewed = _is_younger(f"{audit.LOCK}.lease", 3 * lease.RENEW_S)
+    return is_renewed and _is_younger(audit.LOCK, MAINTENANCE_HOURS * 3600)
+
+
+def _is_younger(path: str, age_s: float) -> bool:
+    try:
+        return 0 <= time.time() - Path(path).stat().st_mtime < age_s
+    except OSError:
+        return False
 
 
 @dataclass(frozen=True)

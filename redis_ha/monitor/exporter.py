@@ -77,7 +77,7 @@ class Exporter:
         except RedisHaError as error:
             self._report(error.diagnoses)
             return error
-        self._changes.observe(now.verdict.snapshot)
+        self._changes.observe(now.verdict.snapshot, has_command=now.has_command)
         self._report(now.findings)
         return now
 

@@ -22,6 +22,7 @@ METRICS: Mapping[str, tuple[str, ...]] = {
     "accepts_writes": ("1 if there is one master, and it accepts writes",),
     "problem": ("1 for each problem", "kind", "node"),
     "warning": ("1 for each warning, also about disks, certificates and backups", "kind", "node"),
+    "command_running": ("1 while a command changes the servers; only a monitor node knows",),
     "master": ("1 for the master, 0 for each other Redis", "node"),
     "master_changes_total": ("The failovers and switchovers that the monitor has seen", "kind"),
     "config_epoch": ("Sentinel's configuration epoch, which grows with each change of master",),
@@ -82,6 +83,7 @@ def _verdict(reading: Reading) -> Iterator[Sample]:
     yield "healthy", (), not verdict.problems
     yield "failover_ready", (), verdict.is_ready
     yield "accepts_writes", (), verdict.takes_writes
+    yield "command_running", (), reading.has_command
     yield from (("failover_obstacle", (obstacle.kind,), 1) for obstacle in verdict.obstacles)
     yield from (("problem", place(problem), 1) for problem in verdict.problems)
     yield from (("warning", place(warning), 1) for warning in reading.warnings)

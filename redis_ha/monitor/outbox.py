@@ -7,6 +7,7 @@ from threading import Lock
 
 from redis_ha.cluster.judging.guards import utc
 from redis_ha.monitor import shell
+from redis_ha.monitor.delivery import HEARTBEAT, NOTIFY, Deliveries
 from redis_ha.monitor.message import LONGEST_BODY, Message, cut
 from redis_ha.monitor.store import Store
 from redis_ha.providers import Log
@@ -30,7 +31,8 @@ class Outbox:
         state: the last line of each message.
     """
 
-    def __init__(self, name: str, log: Log, store: Store) -> None:
+    def __init__(self, name: str, log: Log, store: Store, deliveries: Deliveries) -> None:
+        self._deliveries = deliveries
         self._name, self._log, self._store = name, log, store
         self.command = self.heartbeat = self.state = ""
         self._lock = Lock()
@@ -80,7 +82,7 @@ class Outbox:
             count = sum(size <= LONGEST_BODY for size in accumulate(map(len, self._lines)))
             lines = self._lines[:count]
         message = Message.of(self._name, lines, self.state)
-        if error := shell.run(self.command, TIMEOUT_S, message):
+        if error := self._run(NOTIFY, self.command, TIMEOUT_S, message):
             return error
         with self._lock:
             self._lines = [line for line in self._lines if line not in lines]
@@ -92,5 +94,10 @@ class Outbox:
         command, self.heartbeat = self.heartbeat, ""
         if command:
             self._heartbeat_s = now_s()
-            if error := shell.run(command, HEARTBEAT_TIMEOUT_S):
+            if error := self._run(HEARTBEAT, command, HEARTBEAT_TIMEOUT_S):
                 self._log(f"`monitor.heartbeat` {error}")
+
+    def _run(self, key: str, command: str, timeout_s: float, message: Message | None = None) -> str:
+        error = shell.run(command, timeout_s, message)
+        self._deliveries.record(key, command, error)
+        return error

@@ -12,7 +12,7 @@ from redis_ha.cluster.judging.guards import utc
 from redis_ha.errors import Diagnosis, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.kinds import Kind
-from redis_ha.monitor.credentials import MonitorNode, WatchedSet
+from redis_ha.monitor.credentials import MonitorNode, WatchedSet, is_command_running
 from redis_ha.monitor.proxies import Proxies
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD, WORKSPACE
@@ -20,7 +20,7 @@ from redis_ha.verdict.model import Verdict
 from redis_ha.verdict.read import read_verdict
 
 BACKUP_GRACE_S = 3600
-"""A backup is late this long after it was due."""
+"""A backup, or its copy, is late this long after it was due."""
 NEW_LOGIN = (
     f"give the monitor the current password; `{CMD} monitor.services` writes it for services"
 )
@@ -32,12 +32,17 @@ class AllSilent(Unreachable):
 
 @dataclass(frozen=True)
 class Reading:
-    """The state of a set at one moment."""
+    """The state of a set at one moment.
+
+    Args:
+        has_command: an operator's command is changing the servers. Only a monitor's node knows.
+    """
 
     verdict: Verdict
     settings: Monitor
     backup: BackupResult
     node: MonitorNode | None = None
+    has_command: bool = False
 
     @property
     def free_percent(self) -> Mapping[str, int]:
@@ -49,7 +54,10 @@ class Reading:
     @property
     def warnings(self) -> list[Diagnosis]:
         """Return the warnings of `status`, then the warnings about backups."""
-        return [*self.verdict.warnings, *map(self._with_node_fix, self._backup_warnings())]
+        found = backup_warnings(self.backup, self.settings.backup_hours)
+        if self.node:
+            found = (with_node_fix(one, self.node.name, self.node.backup_unit) for one in found)
+        return [*self.verdict.warnings, *found]
 
     @property
     def findings(self) -> list[Diagnosis]:
@@ -57,33 +65,38 @@ class Reading:
         warnings = (warning for warning in self.warnings if warning.kind != Kind.RENAMED_COMMAND)
         return [*self.verdict.problems, *self.verdict.obstacles, *warnings]
 
-    def _with_node_fix(self, warning: Diagnosis) -> Diagnosis:
-        """A backup on the operator's machine would not end the warning of a node."""
-        if not self.node:
-            return warning
-        unit, name = self.node.backup_unit, self.node.name
-        fix = f"on {name}, see `journalctl -u {unit}`; `sudo systemctl start {unit}` tries again"
-        if warning.kind == Kind.BACKUP_NOT_LOADED:
-            fix = f"`{CMD} provision.monitor` updates the server for that; {fix}"
-        return replace(warning, fix=fix)
 
-    def _backup_warnings(self) -> Iterator[Diagnosis]:
-        backup, hours = self.backup, self.settings.backup_hours
-        if backup.error:
-            yield Diagnosis(f"the last backup failed: {backup.error}", kind=Kind.BACKUP_FAILED)
-        if backup.after_error:
-            problem = f"the last backup was not copied: {backup.after_error}"
-            yield Diagnosis(problem, kind=Kind.BACKUP_NOT_COPIED)
-        if backup.file and backup.keys is None:
-            yield Diagnosis(
-                "the last backup was not verified by loading it, so it may be damaged",
-                fix="the backup machine needs `redis-server`, and enough memory for the data",
-                kind=Kind.BACKUP_NOT_LOADED,
-            )
-        if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
-            since = f" since {utc(backup.good_s)}" if backup.good_s else ""
-            fix = f"`{CMD} backup` takes one"
-            yield Diagnosis(f"there has been no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
+def with_node_fix(warning: Diagnosis, node: str, unit: str) -> Diagnosis:
+    """Advise the node's own unit: a backup on the operator's machine would not end the warning."""
+    fix = f"on {node}, see `journalctl -u {unit}`; `sudo systemctl start {unit}` tries again"
+    if warning.kind == Kind.BACKUP_NOT_LOADED:
+        fix = f"`{CMD} provision.monitor` updates the server for that; {fix}"
+    return replace(warning, fix=fix)
+
+
+def backup_warnings(backup: BackupResult, hours: int | None) -> Iterator[Diagnosis]:
+    """Yield what is wrong with backups that are due at this interval."""
+    if backup.error:
+        yield Diagnosis(f"the last backup failed: {backup.error}", kind=Kind.BACKUP_FAILED)
+    if reason := backup.after_error or _unfinished_copy(backup):
+        yield Diagnosis(f"the last backup was not copied: {reason}", kind=Kind.BACKUP_NOT_COPIED)
+    if backup.file and backup.keys is None:
+        yield Diagnosis(
+            "the last backup was not verified by loading it, so it may be damaged",
+            fix="the backup machine needs `redis-server`, and enough memory for the data",
+            kind=Kind.BACKUP_NOT_LOADED,
+        )
+    if hours and time.time() - (backup.good_s or 0) > hours * 3600 + BACKUP_GRACE_S:
+        since = f" since {utc(backup.good_s)}" if backup.good_s else ""
+        fix = f"`{CMD} backup` takes one"
+        yield Diagnosis(f"there has been no good backup{since}", fix=fix, kind=Kind.BACKUP_LATE)
+
+
+def _unfinished_copy(backup: BackupResult) -> str:
+    """A run that hangs or is killed records no error."""
+    if backup.uncopied_s and time.time() - backup.uncopied_s > BACKUP_GRACE_S:
+        return f"`backup.after` has not finished since {utc(backup.uncopied_s)}"
+    return ""
 
 
 def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
@@ -112,4 +125,5 @@ def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
     topology = environment.topology
     backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))
     node = environment.credentials.node if isinstance(environment, WatchedSet) else None
-    return Reading(verdict, topology.table(Monitor), backup, node)
+    has_command = node is not None and is_command_running()
+    return Reading(verdict, topology.table(Monitor), backup, node, has_command)

@@ -1,5 +1,6 @@
 """The files that let a set run unattended: systemd units, alert rules and a dashboard."""
 
+import os
 import re
 import shlex
 from dataclasses import dataclass
@@ -17,6 +18,24 @@ from redis_ha.providers import Log, no_log
 RULES = ("alerts.yml", "dashboard.json")
 UNITS = ("monitor.service", "backup.service", "backup.timer")
 PUBLIC = 0o644
+UNFIT_FOLDERS = {
+    "whose files the backup's unit would lose": ("/tmp", "/var/tmp", "/run", "/dev"),  # noqa: S108
+    "which the backup's unit may not write": ("/usr", "/etc", "/boot", "/efi"),
+}
+"""The effects of `PrivateTmp`, of a reboot, and of `ProtectSystem`."""
+
+
+def require_lasting(folder: str, node: str = "") -> None:
+    """Refuse a folder in which the timer cannot keep backups.
+
+    Raises:
+        NotApplicable: the unit's sandbox would discard or refuse them.
+    """
+    path = Path("/", os.path.normpath(folder).lstrip("/"))
+    for effect, parents in UNFIT_FOLDERS.items():
+        if parent := next(filter(path.is_relative_to, parents), None):
+            fix = "choose another one, such as `backups` or `/srv/backups`"
+            raise NotApplicable(f"`backup.folder` is in {parent}, {effect}", node=node, fix=fix)
 
 
 def write_rules(folder: Path) -> list[Path]:
@@ -64,7 +83,8 @@ def write_services(
     identity.require_own(environment)
     name = f"redis-ha-{environment.topology.name}"
     own, installed = for_units(environment), f"/etc/{name}.json"
-    hours = own.monitor.backup_hours
+    if hours := own.monitor.backup_hours:
+        require_lasting(own.backup.folder)
     folder.mkdir(parents=True, exist_ok=True)
     file = folder / f"{name}.json"
     state.prepare_secret(file)

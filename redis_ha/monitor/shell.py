@@ -13,6 +13,10 @@ SHELL = ("sh", "-c", 'eval "$NOTIFY_COMMAND" >&2', "sh")
 """Other users could read the command in an argument. Its children could keep a pipe open."""
 WORD = re.compile(r"\w{3,}")
 PUBLIC_WORDS = {"curl", "wget", "mail", "sendmail"}
+SERVER = re.compile(
+    r"""((?:http|smtp)s?://(?:[^/\s]*@)?)(?:[\w.-]+|\[[\da-f:]+\])(?::\d+)?(?=[/\s'"]|$)"""
+)
+"""Matches a URL up to its host and port. They are often the cause of an error, and stay visible."""
 NOT_FOUND = re.compile(r"^sh: .*?(\S+): (?:command )?not found$", re.MULTILINE)
 
 
@@ -48,5 +52,5 @@ def _missing_in_pipe(command: str, output: str) -> str:
 
 def _masked(output: str, command: str) -> str:
     """Mask the words of a command in its output. Any of them may be a password or a token."""
-    words = {*WORD.findall(command)} - PUBLIC_WORDS
+    words = {*WORD.findall(SERVER.sub(r"\1", command))} - PUBLIC_WORDS
     return cut(WORD.sub(lambda word: MASK if word[0] in words else word[0], output))

@@ -11,7 +11,7 @@ from redis_ha.errors import Unreachable
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor.credentials import DAY_HOURS, Credentials, addresses_of
 from redis_ha.monitor.proxies import Proxies
-from redis_ha.monitor.store import Store
+from redis_ha.monitor.store import Store, file_name
 from redis_ha.nodes.environment import Environment
 from redis_ha.roles.users import MONITOR
 
@@ -39,7 +39,7 @@ class Source:
         return f"{self.name} via {self.node}" if self.node else self.name
 
     def store(self, subject: str) -> Store:
-        return Store(self.folder / f"monitor-{self.name}.{subject}" if self.folder else None)
+        return Store(self.folder / file_name(self.name, subject) if self.folder else None)
 
     @cached_property
     def proxies(self) -> Proxies:

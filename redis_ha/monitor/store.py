@@ -10,6 +10,11 @@ from redis_ha import state
 from redis_ha.errors import Unwritable
 
 
+def file_name(name: str, subject: str) -> str:
+    """Return the name of a file that the monitor of a set keeps."""
+    return f"monitor-{name}.{subject}"
+
+
 @dataclass(frozen=True)
 class Store:
     """A file with lines of text. Without a path, it keeps nothing."""

@@ -94,7 +94,7 @@ def _is_planned(finding: Diagnosis, reading: Reading) -> bool:
     if finding.kind == Kind.PROXY_DOWN:
         return False
     has_new_nodes = reading.node is not None and reading.node.expects_new_nodes()
-    return has_new_nodes or _is_rolling(finding, verdict.snapshot)
+    return reading.has_command or has_new_nodes or _is_rolling(finding, verdict.snapshot)
 
 
 def _is_rolling(finding: Diagnosis, snapshot: Snapshot) -> bool:

@@ -12,12 +12,11 @@ from redis_ha.cluster.state import RedisState
 from redis_ha.errors import Diagnosis
 from redis_ha.guard.storage import Info
 from redis_ha.kinds import Kind
-from redis_ha.monitor.changes import FAILOVER, MasterChanges, calls
+from redis_ha.monitor.changes import FAILOVER, MasterChanges, NewStart, calls
 from redis_ha.monitor.reading import Reading
 from redis_ha.monitor.rules import rules
 from redis_ha.monitor.symptoms import Symptom, uptimes
 from redis_ha.places import CMD
-from redis_ha.verdict.model import Verdict
 from redis_ha.wait import now_s
 
 RESTART_WINDOW_S, REDIS_RESTARTS, SENTINEL_RESTARTS = 900, 4, 8
@@ -62,6 +61,7 @@ class Trends:
         self._restarts: dict[str, Window] = defaultdict(lambda: Window(RESTART_WINDOW_S))
         self._keys: dict[int, Window] = defaultdict(lambda: Window(KEY_WINDOW_S))
         self._flushes: dict[str, int] = {}
+        self._new_start = NewStart()
         self._evicted: dict[str, Window] = defaultdict(lambda: Window(KEY_WINDOW_S))
         self._precious_entries: dict[str, Any] = {}
         self._eviction_warnings: list[Diagnosis] = []
@@ -70,9 +70,9 @@ class Trends:
         """Take the next reading, and return the events since the previous one."""
         for master in reading.verdict.snapshot.masters:
             self._check_eviction_order(master.info, reading.settings.precious)
-        self._count_restarts(reading.verdict)
+        self._count_restarts(reading)
         events = {
-            "RedisHaFailover": self._failover(reading.verdict),
+            "RedisHaFailover": self._failover(reading),
             "RedisHaPreciousKeysLost": self._lost_keys(reading),
         }
         return [Symptom(rules()[name], event) for name in events for event in events[name]]
@@ -98,16 +98,18 @@ class Trends:
         self._precious_entries |= {name: info[name] for name in names}
         self._eviction_warnings = [*eviction_warnings({**info, **self._precious_entries}, precious)]
 
-    def _count_restarts(self, verdict: Verdict) -> None:
-        is_planned = any(warning.kind == Kind.MAINTENANCE for warning in verdict.warnings)
+    def _count_restarts(self, reading: Reading) -> None:
+        verdict = reading.verdict
+        in_maintenance = any(warning.kind == Kind.MAINTENANCE for warning in verdict.warnings)
+        is_planned = in_maintenance or reading.has_command
         for name, uptime_s in uptimes(verdict.snapshot).items():
             if uptime_s < max(self._uptimes_s.get(name, 0), YOUNG_S) and not is_planned:
                 self._restarts[name].add()
             self._uptimes_s[name] = uptime_s
 
-    def _failover(self, verdict: Verdict) -> Iterator[Diagnosis]:
+    def _failover(self, reading: Reading) -> Iterator[Diagnosis]:
         old, count = self._changes.master, self._changes.counts[FAILOVER]
-        self._changes.observe(verdict.snapshot)
+        self._changes.observe(reading.verdict.snapshot, has_command=reading.has_command)
         if self._changes.counts[FAILOVER] > count:
             self._failovers.add()
             if sum(self._failovers.values()) <= MOST_FAILOVERS:
@@ -118,6 +120,8 @@ class Trends:
         snapshot = reading.verdict.snapshot
         if not snapshot.master or (info := snapshot.masters[0].info).get("loading"):
             return
+        if self._new_start.observe(snapshot, has_command=reading.has_command):
+            self._keys.clear()
         has_flushed = self._has_flushed(snapshot.nodes, snapshot.master)
         evicted = self._recent_evictions(snapshot.masters[0])
         for number in reading.settings.precious:

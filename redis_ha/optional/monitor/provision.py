@@ -9,14 +9,14 @@ from redis_ha.concurrency import for_each, for_reachable
 from redis_ha.errors import CommandFailed, NotApplicable, NotStarted
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import Backup, Monitor
-from redis_ha.monitor import credentials, services
+from redis_ha.monitor import credentials, delivery, services
 from redis_ha.monitor.credentials import Credentials, MonitorNode
 from redis_ha.nodes import Node, neighbours, read_file, uploaded
-from redis_ha.nodes.accounts import Phase
+from redis_ha.nodes.accounts import Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, Tls
 from redis_ha.optional.monitor import program, role, server, service
-from redis_ha.optional.monitor.role import CREDENTIALS, NAME
+from redis_ha.optional.monitor.role import CREDENTIALS, NAME, UNIT
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import hooks
@@ -26,9 +26,8 @@ from redis_ha.roles.file import UNITS
 from redis_ha.text import endpoint, last_line
 from redis_ha.wait import poll
 
-START_S = 60
+START_S, FIRST_MESSAGE_S = 60, 40
 REMOVE = "provision/common/remove-monitor.sh"
-UNIT = f"{UNITS}/redis-ha-monitor.service"
 HEADER = "# Written by `redis-ha up`."
 FINAL_PHASES = {Phase.ADDING: Phase.USERS, Phase.REMOVING: Phase.ONE_PASSWORD}
 
@@ -54,10 +53,19 @@ def require_sources(environment: Environment) -> None:
     def check(node: Node) -> None:
         if not read_file(node, CREDENTIALS):
             _require_no_manual_units(environment, node)
+            _require_lasting_folder(environment, node)
             _require_python(node)
 
     if isinstance(environment.provider, ExistingMachines):
         for_reachable(environment.nodes_with(NAME), check)
+
+
+def _require_lasting_folder(environment: Environment, node: Node) -> None:
+    if role.takes_backups(environment.topology):
+        folder = str(scheduled.folder(environment.topology))
+        real = node.run("realpath", "-m", folder, sudo=True).stdout.strip()
+        for path in (folder, real):
+            services.require_lasting(path, node.name)
 
 
 def _require_python(node: Node) -> None:
@@ -152,6 +160,7 @@ def payloads(
     def payload(node: Node) -> hooks.Payload:
         _require_no_manual_units(environment, node)
         _require_free_port(environment, node)
+        _require_lasting_folder(environment, node)
         settings = {
             "home": str(scheduled.service_home(topology.name)),
             "tools": " ".join(_tools(topology)),
@@ -192,10 +201,10 @@ def _backup_state(environment: Environment, node: Node) -> str:
 
 @hooks.SETTLE.offer
 def settle(environment: Environment, node: Node) -> None:
-    """Wait until the monitor listens.
+    """Wait until the monitor listens, and has tried its command for messages.
 
     Raises:
-        NotStarted: it does not.
+        NotStarted: it does not listen.
     """
     _, port = service.address(environment, node)
 
@@ -204,6 +213,13 @@ def settle(environment: Environment, node: Node) -> None:
 
     if not poll(listens, accept=bool, timeout_s=START_S, interval_s=0.5):
         raise NotStarted(node.why_down(NAME))
+    if command := environment.topology.table(Monitor).notify:
+        poll(
+            lambda: service.attempts(environment, node).get(delivery.NOTIFY),
+            accept=lambda attempt: attempt is not None and attempt.command_hash == hashed(command),
+            timeout_s=FIRST_MESSAGE_S,
+            interval_s=1,
+        )
 
 
 @hooks.REMOVE.offer

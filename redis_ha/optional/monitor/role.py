@@ -13,6 +13,7 @@ from redis_ha.roles.role import Role, Spec, Topology
 
 NAME, TIMER = roles.MONITOR, "backup-timer"
 PREPARE = "provision/monitor/1-provision.sh"
+UNIT = f"{UNITS}/redis-ha-monitor.service"
 CREDENTIALS = "/etc/redis-ha-monitor/credentials.json"
 PROGRAM = "/opt/redis-ha-monitor/current/bin/redis-ha"
 SERVER_FOLDER = "/opt/redis-ha-monitor/server"

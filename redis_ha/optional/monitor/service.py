@@ -6,6 +6,8 @@ from redis_ha.cluster.judging import processes
 from redis_ha.cluster.judging.guards import utc
 from redis_ha.errors import RedisHaError
 from redis_ha.inventory.model import Monitor
+from redis_ha.monitor import delivery
+from redis_ha.monitor.store import file_name
 from redis_ha.nodes import LOOPBACK, Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.monitor.role import takes_backups
@@ -21,6 +23,13 @@ def last_backup(environment: Environment, node: Node) -> BackupResult:
     """Return what the node's last backup has recorded."""
     path = str(result.path(scheduled.folder(environment.topology), environment.topology.name))
     return result.parse(node.read(path)[path] or "")
+
+
+def attempts(environment: Environment, node: Node) -> dict[str, delivery.Attempt]:
+    """Return how the node's last message and heartbeat have fared."""
+    name = environment.topology.name
+    path = str(scheduled.service_home(name) / file_name(name, delivery.SUBJECT))
+    return delivery.parse((node.read(path)[path] or "").splitlines())
 
 
 @processes.DETAIL.offer
@@ -42,4 +51,6 @@ def describe(backup: BackupResult) -> str:
         parts.append("the last attempt failed")
     if backup.after_error:
         parts.append("`backup.after` failed")
+    elif backup.uncopied_s:
+        parts.append("not copied yet")
     return "; ".join(parts)

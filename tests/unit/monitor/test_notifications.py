@@ -2,19 +2,23 @@
 
 import email.policy
 import json
+import re
 from dataclasses import replace
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
 from types import SimpleNamespace
 
 import pytest
 
 from redis_ha import wait
-from redis_ha.errors import Diagnosis
+from redis_ha.errors import Diagnosis, NotApplicable
 from redis_ha.guard.view import MAINTENANCE_HOURS
 from redis_ha.kinds import Effect, Kind
-from redis_ha.monitor import alerts, outbox, symptoms, trends
+from redis_ha.monitor import alerts, delivery, outbox, services, symptoms, trends
 from redis_ha.monitor.alerts import Alerts
 from redis_ha.monitor.rules import rule_for
 from redis_ha.monitor.store import Store
+from redis_ha.places import PROJECT
 from redis_ha.templates import read_source
 
 DOWN = symptoms.Symptom(rule_for(Kind.DOWN), Diagnosis("is down", "redis3"))
@@ -80,12 +84,21 @@ def test_frequent_short_outages_are_one_problem(clock, length_s, period_s, count
     assert labels == ["PROBLEM", "RESOLVED"] * count
 
 
+def deliveries(folder):
+    return delivery.Deliveries(Store(folder / "delivery"))
+
+
+def errors(folder):
+    attempts = delivery.parse(Store(folder / "delivery").load())
+    return {key: attempt.error for key, attempt in attempts.items() if attempt.error}
+
+
 @pytest.fixture
 def post(clock, tmp_path, monkeypatch):
     """Return a function that queues lines, lets time pass, and returns what was logged."""
     monkeypatch.chdir(tmp_path)
     log = []
-    box = outbox.Outbox("shop", log.append, Store(tmp_path / "outbox"))
+    box = outbox.Outbox("shop", log.append, Store(tmp_path / "outbox"), deliveries(tmp_path))
 
     def post(command, *lines, after_s=outbox.GROUP_S, heartbeat=None):
         log.clear()
@@ -105,7 +118,7 @@ def test_lines_share_a_message_which_is_only_data(post, tmp_path):
     assert post(command, f"{text}\nTo: x; fix", after_s=1) == ""
     post(command, "another")
     files = {path.name: path.read_text() for path in tmp_path.iterdir() if path.is_file()}
-    assert files.keys() == {"input", "first", "second"}
+    assert files.keys() == {"input", "first", "second", "delivery"}
     assert "\nanother" in files["input"] == files["first"]
     assert files["second"] == f"[redis-ha shop] {text}\\nTo: x"
     assert post(command) == ""
@@ -162,7 +175,7 @@ def test_missing_program_elsewhere_repeats_no_message(post, command):
 def test_unsent_lines_outlast_a_restart_and_are_sent_once(post, tmp_path):
     post("true", "down", after_s=0)
     for command in ("false", "cat >>sent", "cat >>sent"):
-        box = outbox.Outbox("shop", print, Store(tmp_path / "outbox"))
+        box = outbox.Outbox("shop", print, Store(tmp_path / "outbox"), deliveries(tmp_path))
         box.command = command
         box.flush()
     assert (tmp_path / "sent").read_text().count("down") == 1
@@ -188,3 +201,44 @@ def test_heartbeat_needs_a_minute_a_new_reading_and_delivered_messages(post, tmp
 def test_failed_heartbeat_is_logged_without_its_words(post):
     log = post("", heartbeat="echo TOKEN; exit 7")
     assert ("heartbeat` ended with status 7" in log, "TOKEN" in log) == (True, False)
+
+
+def test_failure_is_recorded_with_its_server_until_a_message_arrives(post, tmp_path):
+    post("echo http://ada:SECRET@localhost:8099/TOKEN; exit 7", "down")
+    (error,) = errors(tmp_path).values()
+    assert re.search("status 7: .*localhost:8099", error)
+    assert not re.search("SECRET|TOKEN", error)
+    post("true", heartbeat="false")
+    assert errors(tmp_path).keys() == {delivery.HEARTBEAT}
+
+
+class Webhook(BaseHTTPRequestHandler):
+    """Answers with the status that the path names."""
+
+    def do_GET(self):
+        self.rfile.read(int(self.headers["Content-Length"] or 0))
+        self.send_response(int(self.path[1:]))
+        self.send_header("Location", "/200")
+        self.end_headers()
+
+    do_POST = do_GET  # noqa: N815
+
+
+@pytest.mark.programs("curl")
+@pytest.mark.parametrize("status", [200, 302, 308, 500])
+@pytest.mark.parametrize("path", ["docs/monitoring.md"])
+def test_recipes_take_only_a_success_for_delivered(post, path, status):
+    recipes = re.findall(r"(curl .*) https://", (PROJECT / path).read_text())
+    with HTTPServer(("127.0.0.1", 0), Webhook) as server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        url = f"--noproxy '*' http://127.0.0.1:{server.server_port}/{status}"
+        logs = [post(f"{recipe} {url}", "down", after_s=400) for recipe in recipes]
+        server.shutdown()
+    assert {log.startswith("sent") for log in logs} == {status == 200}
+
+
+@pytest.mark.parametrize("folder", ["/var/tmp/a", "//tmp", "/usr/local/a", "/var/lib/a/../../tmp"])
+def test_folder_that_the_sandbox_loses_is_refused(folder):
+    services.require_lasting("/var/tmp-backups")
+    with pytest.raises(NotApplicable, match=r"`backup\.folder` is in"):
+        services.require_lasting(folder)

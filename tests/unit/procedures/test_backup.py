@@ -3,6 +3,8 @@
 import re
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -12,6 +14,7 @@ from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
 from redis_ha.inventory.model import Backup
+from redis_ha.monitor import reading
 from redis_ha.operations import lifecycle
 from redis_ha.provision import stored_data
 from redis_ha.provision.scripts import ScriptRun
@@ -143,6 +146,38 @@ def test_command_after_a_backup_gets_its_path(fake, tmp_path):
     fake.change(Backup(after="true"))
     rdb.run_after(fake.environment, rdb.take(fake.environment, folder))
     assert last_result(folder).after_error == ""
+
+
+def problems_after(seconds, folder, monkeypatch):
+    later_s = last_result(folder).good_s + seconds
+    monkeypatch.setattr(reading, "time", SimpleNamespace(time=lambda: later_s))
+    return [warning.kind for warning in reading.backup_warnings(last_result(folder), 24)]
+
+
+def test_backup_is_not_copied_until_the_command_has_succeeded(fake, tmp_path, monkeypatch):
+    fake.change(Backup(after="true"))
+    rdb.take(fake.environment, tmp_path)  # and killed
+    since_s = last_result(tmp_path).uncopied_s
+    assert problems_after(60, tmp_path, monkeypatch) == []
+    assert problems_after(3700, tmp_path, monkeypatch) == ["backup_not_copied"]
+    file = rdb.take(fake.environment, tmp_path)
+    assert last_result(tmp_path).uncopied_s == since_s
+    rdb.run_after(fake.environment, file)
+    assert problems_after(3700, tmp_path, monkeypatch) == []
+
+
+@pytest.mark.parametrize(
+    ("step", "kind"), [("_fetch", "backup_failed"), ("proc", "backup_not_copied")]
+)
+def test_stopped_run_counts_as_failed_at_once(fake, tmp_path, monkeypatch, step, kind):
+    fake.change(Backup(after="true"))
+    rdb.run_after(fake.environment, rdb.take(fake.environment, tmp_path))
+    stopped = Mock(side_effect=KeyboardInterrupt)
+    stopped.run = stopped
+    monkeypatch.setattr(rdb, step, stopped)
+    with pytest.raises(KeyboardInterrupt):
+        rdb.run_after(fake.environment, rdb.take(fake.environment, tmp_path))
+    assert problems_after(0, tmp_path, monkeypatch) == [kind]
 
 
 @pytest.fixture

@@ -6,13 +6,18 @@ from dataclasses import replace
 
 import pytest
 
+from redis_ha.backup.result import BackupResult
 from redis_ha.inventory.access import Access
-from redis_ha.monitor import credentials, reading, symptoms
+from redis_ha.inventory.model import Monitor
+from redis_ha.monitor import credentials, delivery, reading, symptoms
+from redis_ha.monitor.trends import Trends
+from redis_ha.nodes import audit
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.tls import Tls, TlsPhase
-from redis_ha.optional.monitor import provision
+from redis_ha.optional.monitor import findings, provision, service
 from redis_ha.provision import application_servers
 from redis_ha.provision.access import clients
+from tests.unit.procedures.steps import lose
 
 
 @pytest.fixture
@@ -77,3 +82,62 @@ def test_unreachable_node_holds_back_only_its_own_passwords(fake, node):
     users = ("app", "backup", "monitor")
     holders = [application_servers.with_password_of(living, user) for user in users]
     assert holders == [[], ["app1"], ["app1"]]
+
+
+@pytest.mark.parametrize(
+    ("locked_s", "renewed_s", "is_running"), [(7200, 5, True), (60, 40, False), (15_000, 5, False)]
+)
+def test_command_counts_while_it_renews_its_lock(
+    tmp_path, monkeypatch, locked_s, renewed_s, is_running
+):
+    monkeypatch.setattr(audit, "LOCK", str(tmp_path / "lock"))
+    assert not credentials.is_command_running()
+    for name, age_s in (("lock", locked_s), ("lock.lease", renewed_s)):
+        (tmp_path / name).touch()
+        os.utime(tmp_path / name, (time.time() - age_s,) * 2)
+    assert credentials.is_command_running() is is_running
+
+
+def read(fake, *, has_command):
+    return replace(reading.read(fake.environment), has_command=has_command)
+
+
+@pytest.mark.parametrize("has_command", [True, False])
+def test_command_excuses_restarts_and_stopped_servers(fake, has_command):
+    trends = Trends()
+    for _ in range(5):
+        fake.machine("redis3").restart("redis")
+        trends.observe(read(fake, has_command=has_command))
+        fake.sleep(60)
+    fake.machine("redis3").stop("redis")
+    found = [*trends.symptoms(), *symptoms.of_reading(read(fake, has_command=has_command))]
+    alerts = {one.rule.name for one in found if not one.is_excused}
+    assert alerts == (set() if has_command else {"RedisHaRestarting", "RedisHaProblem"})
+
+
+@pytest.mark.parametrize(
+    ("has_command", "is_new", "count"), [(True, True, 0), (True, False, 2), (False, True, 2)]
+)
+def test_only_a_new_start_by_a_command_is_no_failover_or_loss(fake, has_command, is_new, count):
+    fake.change(Monitor(precious=(5,)))
+    trends, before = Trends(), read(fake, has_command=has_command)
+    for server in before.verdict.snapshot.nodes:
+        server.info["db5"] = {"keys": 2000}
+        server.info["run_id"] += "-earlier" * is_new
+    trends.observe(before)
+    lose(fake, "redis1")
+    fake.sleep(10)
+    assert len(trends.observe(read(fake, has_command=has_command))) == count
+
+
+@pytest.mark.usefixtures("in_production")
+def test_status_reports_the_backups_and_messages_of_an_installed_monitor(fake, node, monkeypatch):
+    fake.change(Monitor(notify="send"))
+    failed = delivery.Attempt("", "ended with status 7")
+    attempts = dict.fromkeys((delivery.NOTIFY, delivery.HEARTBEAT), failed)
+    monkeypatch.setattr(service, "attempts", lambda *_: attempts)
+    monkeypatch.setattr(service, "last_backup", lambda *_: BackupResult(uncopied_s=1))
+    assert [*findings.diagnose(fake.environment)] == []
+    monkeypatch.setattr(findings, "read_file", lambda *_: "[Unit]")
+    kinds = [warning.kind for warning in findings.diagnose(fake.environment)]
+    assert kinds == ["backup_not_copied", "backup_late", "not_delivered"]
