@@ -4,11 +4,13 @@ Such a Redis can create no file, not even in a new folder of the same name, and 
 another folder. Only a diskless sync gets its data out, and only a restart repairs it.
 """
 
+import json
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from redis_ha import progress
 from redis_ha.cluster.changing import data_files, gate, persist, wait
@@ -19,7 +21,8 @@ from redis_ha.cluster.reading import config_file, query
 from redis_ha.cluster.reading.client import redis_client, send
 from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import CheckFailed, RedisHaError
-from redis_ha.nodes import TRANSFER_S, Node, facts, uploaded
+from redis_ha.nodes import Node, facts
+from redis_ha.nodes.python import run_python
 from redis_ha.nodes.tls import NODE_CA
 from redis_ha.places import CMD
 from redis_ha.provision import live_settings, rollout, stored_data, unmanaged
@@ -28,10 +31,11 @@ from redis_ha.provision.live_settings import LiveFiles
 from redis_ha.provision.plan import Stage, Task, required_roles
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles import guard, redis, sentinel
+from redis_ha.roles.users import DEFAULT
 from redis_ha.templates import redis_word
 
 STEP = "data folder"
-SNAPSHOT_SCRIPT = "provision/redis/save-snapshot.sh"
+CLIENT = Path(__file__).with_name("diskless_sync.py")
 WITHOUT_FILES = ("repl-diskless-sync", "yes", "save", "")
 """An adopted Redis may need a file for a sync, and refuse to stop without a snapshot."""
 MANUAL = "see docs/troubleshooting.md#a-deleted-data-folder"
@@ -97,16 +101,15 @@ def _data_on_disk(run: ScriptRun) -> Iterator[None]:
 
 def _save_snapshot(run: ScriptRun, node: Node, path: str) -> None:
     login = run.environment.client_options(redis.NAME)
-    options = ["-h", node.address, "-p", str(run.environment.redis_port(node))]
-    if login.get("user"):
-        options += ["--user", login["user"]]
-    if login.get("tls"):
-        options += ["--tls", "--cacert", node.path(NODE_CA)]
-    with (
-        uploaded(node, SNAPSHOT_SCRIPT, {"password": login["password"].encode()}) as script,
-        progress.step(node.name, "saving a snapshot"),
-    ):
-        script.run(path, f"{script.folder}/password", *options, timeout_s=TRANSFER_S)
+    server = {
+        "address": node.address,
+        "port": run.environment.redis_port(node),
+        "login": [login.get("user") or DEFAULT, login["password"]] if login["password"] else [],
+        "ca": node.path(NODE_CA) if login.get("tls") else "",
+    }
+    files = {CLIENT.name: CLIENT.read_bytes(), "server.json": json.dumps(server).encode()}
+    with node.upload(files) as folder, progress.step(node.name, "saving a snapshot"):
+        run_python(node, f"{folder}/{CLIENT.name}", path).checked(node.name)
 
 
 def _complete_files(run: ScriptRun, node: Node) -> None:
