@@ -27,6 +27,7 @@ packages() {
 	elif [ "$SET_PRODUCT" = valkey ] || runs_valkey; then
 		install_debian valkey
 		name_debian_valkey
+		prevent_purge
 	else
 		install_debian redis
 	fi

@@ -3,19 +3,12 @@
 # usage: hazards.sh REDIS GUARD USER:GROUP DATA [FOLDER...]
 #   REDIS, GUARD     their units; the other arguments are the guard's account and its folders
 # Prints a line for each fact:
-#   purge            Valkey runs here, and a purge of Debian's redis-tools would delete its folders
 #   moved FOLDER     Redis runs in this folder, and DATA no longer exists
 #   denied FOLDER    the guard's account cannot write this folder
 #   sandbox FOLDER   it could, but not in the sandbox of the running guard
 set -uo pipefail
 
 ROOT=${HAZARDS_ROOT-}
-
-# The package redis-server replaces our link to Valkey, but not our copy of Valkey's unit
-purge_threatens() {
-	[[ -e $ROOT/var/lib/dpkg/info/redis-tools.postrm && -e $ROOT/usr/bin/valkey-server ]] &&
-		grep -qs '^Description=redis-server with' "$ROOT/etc/systemd/system/redis-server.service"
-}
 
 # is_unwritable FOLDER - false for one that is missing or cannot be examined
 is_unwritable() {
@@ -36,7 +29,6 @@ moved() {
 main() {
 	local pid folder real
 	OWNER=${3:?usage: hazards.sh REDIS GUARD USER:GROUP DATA [FOLDER...]}
-	if purge_threatens; then echo purge; fi
 	moved "$1" "$4"
 	pid=$(main_pid "$2")
 	[ "${pid:-0}" -gt 0 ] || return 0

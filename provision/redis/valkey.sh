@@ -4,6 +4,22 @@
 
 PACKAGE_UNITS=/lib/systemd/system
 LINKED_PROGRAMS=(sentinel cli benchmark check-rdb check-aof server)
+# A purge of redis-tools runs a script that deletes Redis's user and folders, in which Valkey has its data. dpkg reads
+# this option before each change, so the script is gone before it could run.
+PURGE_OPTION='pre-invoke=rm -f /var/lib/dpkg/info/redis-tools.postrm 2>/dev/null || true'
+
+# prevent_purge - a named set has folders of its own
+prevent_purge() {
+	local file=$ROOT/etc/dpkg/dpkg.cfg.d/keep-valkey-data
+	[ -z "$SET_INSTANCE" ] || return 0
+	if grep -qsxF "$PURGE_OPTION" "$file"; then
+		report dpkg ok
+		return
+	fi
+	due dpkg || return 0
+	writing "$file" write_line "$file" "$PURGE_OPTION"
+	report dpkg changed
+}
 
 # link_valkey - the server comes last, so that an interrupted run starts again
 link_valkey() {

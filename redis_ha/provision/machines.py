@@ -7,7 +7,6 @@ from functools import partial
 from typing import Literal
 
 from redis_ha import state
-from redis_ha.cluster.judging.folder_hazards import SAFE_REMOVAL
 from redis_ha.cluster.reading.config_file import has_tls
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import (
@@ -32,6 +31,8 @@ from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import timeout_drop_in
 from redis_ha.text import endpoint, last_line, printable
 
+SAFE_REMOVAL = "sudo apt-get remove redis-tools && sudo rm -f /var/lib/dpkg/info/redis-tools.postrm"
+"""A removed package keeps the script that deletes the folders, and a later purge would run it."""
 EXAMINE = "provision/common/examine.sh"
 AUTOMATIC = "provision/hosts/automatic.sh"
 TAKE_DOWN = "provision/common/take-down.sh"

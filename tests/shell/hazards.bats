@@ -13,17 +13,6 @@ setup() {
 
 hazards() { bash "$BATS_TEST_DIRNAME/../../provision/redis/hazards.sh" redis guard redis:redis "${1-/data}"; }
 
-@test "a purge threatens only a set of Valkey, and only while its script exists" {
-	cd "$HAZARDS_ROOT"
-	mkdir -p var/lib/dpkg/info usr/bin etc/systemd/system
-	touch var/lib/dpkg/info/redis-tools.postrm usr/bin/valkey-server
-	[ -z "$(hazards)" ]
-	echo 'Description=redis-server with redis.conf' >etc/systemd/system/redis-server.service
-	[ "$(hazards)" = purge ]
-	rm var/lib/dpkg/info/redis-tools.postrm
-	[ -z "$(hazards)" ]
-}
-
 @test "the cause of an unwritable folder is the sandbox, or else its permissions" {
 	stub setpriv '[[ $5 == */proc/7/root/data ]] && echo "$5"'
 	[ "$(hazards)" = "sandbox /data" ]

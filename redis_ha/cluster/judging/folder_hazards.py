@@ -1,4 +1,4 @@
-"""Find folders that were moved, that a purge would delete, or that a guard cannot write."""
+"""Find folders that were moved, or that a guard cannot write."""
 
 import os
 import shlex
@@ -15,8 +15,6 @@ from redis_ha.roles import guard, redis
 
 SCRIPT = "provision/redis/hazards.sh"
 SCRIPT_S = 60
-SAFE_REMOVAL = "sudo apt-get remove redis-tools && sudo rm -f /var/lib/dpkg/info/redis-tools.postrm"
-"""A removed package keeps the script that deletes the folders, and a later purge would run it."""
 
 
 def diagnose(environment: Environment) -> list[Diagnosis]:
@@ -28,13 +26,6 @@ def diagnose(environment: Environment) -> list[Diagnosis]:
 def _findings(node: Node) -> Iterator[Diagnosis]:
     for line in _examine(node):
         match line.split(" ", 1):
-            case ["purge"] if not node.layout.instance:
-                yield Diagnosis(
-                    "a purge of the package redis-tools would delete Valkey's data and settings",
-                    node=node.name,
-                    fix=f"do not purge it: run `{SAFE_REMOVAL}` on that node, and then `{CMD} up`",
-                    kind=Kind.PURGE_THREAT,
-                )
             case ["moved", folder] if node.processes.of(redis.NAME):
                 link = shlex.join(["sudo", "ln", "-sT", folder, node.layout.data])
                 yield Diagnosis(

@@ -93,21 +93,22 @@ def environment(inv):
         yield environment
 
 
-def test_advised_removal_of_redis_tools_makes_a_purge_harmless(inv, machines, environment):
+def test_purge_of_redis_tools_deletes_nothing(inv, machines, environment):
     with advice.losing_no_write(environment):
-        shell(machines, "apt-get -qq install redis-tools")
-        removal = advice.node_command(advice.finding(inv, "redis3: a purge of the package"))
-        assert removal in inv("up").error
-        shell(machines, f"yes | {removal}; apt-get -qq purge redis-tools")
+        for name in ("server1", "server2", "server3"):
+            shell(machines, "apt-get -qq install redis-tools; apt-get -qq purge redis-tools", name)
+            shell(machines, "id redis; ls /etc/redis/redis.conf /var/lib/redis/appendonlydir", name)
         assert "lost its data folder" not in succeeded(inv("up")).err
     assert shell(machines, "readlink /usr/bin/redis-cli").strip() == "valkey-cli"
     assert wait_for_status(inv)["warnings"] == []
 
 
-def test_up_rescues_the_data_after_a_purge_on_all_machines(inv, machines, environment):
+def test_up_rescues_the_data_of_folders_that_are_deleted_on_all_machines(
+    inv, machines, environment
+):
     with advice.losing_no_write(environment):
         for name in ("server1", "server2", "server3"):
-            shell(machines, "apt-get -qq install redis-tools; apt-get -qq purge redis-tools", name)
+            shell(machines, "rm -rf /var/lib/redis /var/log/redis /etc/redis", name)
         advice.check_lost_folders(inv, environment)
     assert has_cart(inv)
 
