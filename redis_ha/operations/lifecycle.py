@@ -32,6 +32,7 @@ from redis_ha.provision import (
     capacity,
     checks,
     inventory_changes,
+    leaving_nodes,
     machines,
     other_instances,
     plan,
@@ -233,6 +234,7 @@ def _change_nodes(run: ScriptRun, previous: PreviousSet | None) -> Removal:
     renamed = change_of(environment.provider).renamed
 
     def change() -> Removal:
+        leaving_nodes.readmit(environment)
         removal = replacement.begin(environment, previous, log) if previous else Removal()
         run.changes.of_membership.extend(removal.changes)
         environment.provider.up(log)

@@ -230,9 +230,12 @@ def _rolling_stages(
 ) -> Iterator[Stage]:
     """Yield the stages for a running set: first the tasks that stop no server, then each node."""
     waits = len(tasks) > 1
+    learning, tasks = _split_learning_guards(tasks, down)
+    if learning:
+        yield Stage(tuple(learning))
     safe, others = [], []
     for task in tasks:
-        urgent, rest = task.split(_urgent_roles(task, silent))
+        urgent, rest = task.split([sentinel.ROLE] if task.node in silent else [])
         if task.node in down or not rest.changes_servers:
             safe.append(task)
         else:
@@ -249,15 +252,21 @@ def _rolling_stages(
             yield Stage((task,), waits=waits, is_rolling=waits)
 
 
-def _urgent_roles(task: Task, silent: Collection[str]) -> list[Role]:
-    """Return the roles of a node that must change before any working server restarts.
+def _split_learning_guards(
+    tasks: Iterable[Task], down: Collection[str]
+) -> tuple[list[Task], list[Task]]:
+    """Return the parts of tasks that give a working node's guard other servers, and the rest.
 
-    A guard must know a new node before the switchover: it cannot join an unknown master.
+    A guard must know a new node before that starts: it cannot join an unknown master.
     """
-    urgent = [sentinel.ROLE] if task.node in silent else []
-    if any(map(_has_other_servers, task.changed_files)):
-        urgent.append(guard.ROLE)
-    return urgent
+    learning, others = [], []
+    for task in tasks:
+        rest = task
+        if task.node not in down and any(map(_has_other_servers, task.changed_files)):
+            own, rest = task.split([guard.ROLE])
+            learning.append(own)
+        others += [rest] if rest.roles else []
+    return learning, others
 
 
 def required_roles() -> list[Role]:

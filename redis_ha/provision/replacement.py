@@ -32,7 +32,7 @@ from redis_ha.nodes import Node, identity, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, NodeLister, change_of
-from redis_ha.provision import inventory_changes, machines, records
+from redis_ha.provision import inventory_changes, leaving_nodes, machines, records
 from redis_ha.provision.plan import Confirm
 
 
@@ -261,6 +261,7 @@ def begin(environment: Environment, current: PreviousSet, log: Log) -> Removal:
     if removed:
         records.begin(environment, running)
     if leaving:
+        leaving_nodes.exclude(previous, needed)
         _require_remaining_master(current, leaving)
     for node in silent:
         log(f"{_label(node)} and cannot be stopped: {_rejoin_advice(environment, node)}")
