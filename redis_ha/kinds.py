@@ -120,6 +120,18 @@ class Kind(StrEnum):
     PROXY_DOWN = "proxy_down", SERVICE, "a proxy has lost contact with the master (only `monitor`)"
 
     UNGUARDED = "unguarded", FAILOVER, "a guard hangs, or is not connected to its Redis"
+    UNKNOWN_NODE = "unknown_node", FAILOVER, "the file of a guard lacks a running Redis", SSH
+    WEAK_DURABILITY = (
+        "weak_durability",
+        FAILOVER,
+        "a Redis protects writes less than the applied inventory says",
+        SSH,
+    )
+    FEW_CONFIRMATIONS = (
+        "few_confirmations",
+        FAILOVER,
+        "`min_replicas_to_write` is too low for the nodes, so a failover can lose writes",
+    )
     CLOCK_SET_BACK = (
         "clock_set_back",
         FAILOVER,
@@ -184,7 +196,7 @@ class Kind(StrEnum):
     NETWORK = "network", FAILOVER_FOR_NOW, "a Sentinel cannot reach a server that is up"
 
     LAYOUT = "layout", WARNING, "the inventory never allows a failover"
-    OUTGROWN = "outgrown", WARNING, "the quorum or `min_replicas_to_write` is too low for the nodes"
+    OUTGROWN = "outgrown", WARNING, "the quorum is too low for the nodes"
     MAINTENANCE = "maintenance", WARNING, "a node is in maintenance, or the failover is paused"
     MAINTENANCE_OVERDUE = "maintenance_overdue", WARNING, "a maintenance has lasted over four hours"
     EXCLUDED = "excluded", WARNING, "an operator has set the priority of a replica to 0"
@@ -237,7 +249,6 @@ class Kind(StrEnum):
     LEFT = "left", WARNING, "a killed command has left a temporary change", SSH
     CUT_FILES = "cut_files", WARNING, "a repair at startup removed writes, and saved them", SSH
     TEMPORARY_FILES = "temporary_files", WARNING, "a killed Redis has left temporary files", SSH
-    PURGE_THREAT = "purge_threat", WARNING, "purging `redis-tools` would delete Valkey's data", SSH
     NOT_ENABLED = "not_enabled", WARNING, "a running service would not start at boot", SSH
     FOREIGN_UNIT = "foreign_unit", WARNING, "a handwritten unit replaces that of the package", SSH
     OLD_PASSWORDS = "old_passwords", WARNING, "a rotation has not removed all old passwords", SSH

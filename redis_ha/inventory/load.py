@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from functools import cache, partial
 from pathlib import Path
 from types import MappingProxyType
@@ -125,6 +125,17 @@ def load(name: str) -> Inventory:
     instance = top.value.instance or ""
     inventory = Inventory(file_name.value, nodes.value, values, merged.path, instance=instance)
     _require_none([*_contradictions(inventory, merged)])
+    return _with_computed_defaults(inventory, merged)
+
+
+def _with_computed_defaults(inventory: Inventory, merged: Merged) -> Inventory:
+    """Fill in the missing keys whose defaults follow the nodes, or other keys."""
+    redis, sentinel = inventory.redis, inventory.sentinel
+    if not merged.has("redis.min_replicas_to_write"):
+        redis = replace(redis, min_replicas_to_write=inventory.default_min_replicas)
+    if not merged.has("sentinel.quorum"):
+        sentinel = replace(sentinel, quorum=inventory.default_quorum)
+    inventory = inventory.with_tables(redis, sentinel)
     return inventory if merged.has("redis.min_replicas_max_lag") else inventory.with_default_lag()
 
 

@@ -122,6 +122,7 @@ class Monitor:
 
 
 Kind = TypeVar("Kind")
+USUAL_NODES = 3
 
 
 @dataclass(frozen=True)
@@ -153,6 +154,18 @@ class Inventory:
         """Return a copy of the inventory with other tables."""
         changed = {type(table): table for table in tables}
         return replace(self, tables=MappingProxyType({**self.tables, **changed}))
+
+    @property
+    def default_min_replicas(self) -> int:
+        """Return the confirmations with which every majority of the Redis nodes has a write."""
+        return max(Redis().min_replicas_to_write, len(self.redis_nodes) // 2)
+
+    @property
+    def default_quorum(self) -> int:
+        """Return a majority of the Sentinels, if they run on more than the usual nodes."""
+        count = sum(len(node.sentinels) for node in self.nodes)
+        majority = count // 2 + 1 if len(self.server_nodes) > USUAL_NODES else 0
+        return max(Sentinel().quorum, majority)
 
     def with_default_lag(self) -> "Inventory":
         """Return a copy with the `redis.min_replicas_max_lag` that suits its other keys."""

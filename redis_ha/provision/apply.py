@@ -28,6 +28,7 @@ from redis_ha.provision import (
     max_lag,
     moved,
     plan,
+    raised_limits,
     records,
     replacement,
     rollout,
@@ -58,10 +59,13 @@ def apply_roles(
     has_old_ports = _apply_firewall(run)
     snapshot = checks.check_servers(run, snapshot, changes_tls=is_complete and changes_tls)
     earlier_changes, lag = run.changes.count, max_lag.PostponedRaise.of(run, snapshot)
-    run, snapshot = _prepare(lag.begin(run), snapshot)
+    limits = raised_limits.Limits.of(run.environment.topology)
+    run = raised_limits.until_joined(run, snapshot).set_in(lag.begin(run))
+    run, snapshot = _prepare(run, snapshot)
     change = plan_change(run, snapshot)
     _claim_nodes(run, uses_state=uses_state)
     run = make_change(run, change)
+    run = raised_limits.finish(run, limits, install_changed)
     run = lag.finish(run, install_changed)
     _install_logins(run)
     if is_complete:

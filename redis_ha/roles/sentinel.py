@@ -117,7 +117,8 @@ class Sentinel:
     """Settings of all Sentinels; times in milliseconds."""
 
     quorum: Annotated[Positive, Setting("sentinel monitor", asks_when_lowered=True)] = 2
-    """The number of Sentinels that must agree that the master is down."""
+    """The number of Sentinels that must agree that the master is down. With more than three nodes,
+    the default is a majority."""
     master_name: Word = "mymaster"
     """The name by which clients ask the Sentinels for the master."""
     down_after_ms: Annotated[

@@ -17,7 +17,9 @@ from redis_ha.provision import records
 from redis_ha.provision.records.diff import differences
 from redis_ha.provision.records.files import ACCESS, Record, Records
 from redis_ha.provision.records.keys import tables_of
+from redis_ha.roles.redis import Redis
 from redis_ha.text import printable
+from redis_ha.verdict import installed
 from redis_ha.verdict.model import Verdict
 
 OF_OTHER_SERVERS = {Kind.UNEXPECTED_SERVER, Kind.UNKNOWN_SERVERS}
@@ -39,6 +41,11 @@ def compare(environment: Environment, recorded: Records | Diagnosis, verdict: Ve
     """Return the verdict, led by a finding if the inventory is not the applied one."""
     if blank := _blank_servers(environment, verdict):
         return replace(verdict, findings=[blank], connectivity_problem=None)
+    faults = [
+        *installed.diagnose_durability(verdict.snapshot, _redis_tables(environment, recorded)),
+        *installed.diagnose_guards(environment, verdict.snapshot),
+    ]
+    verdict = replace(verdict, findings=[*verdict.findings, *faults])
     if isinstance(recorded, Diagnosis):
         return _led_by(recorded, verdict)
     topology, applied = environment.whole.topology, recorded.applied
@@ -58,6 +65,15 @@ def compare(environment: Environment, recorded: Records | Diagnosis, verdict: Ve
     added = {spec.name for spec in new.values() if records.place(spec) not in places}
     obstacles = verdict.obstacles and [finding]
     return _led_by(finding, replace(_without_symptoms(verdict, added), obstacles=obstacles))
+
+
+def _redis_tables(environment: Environment, recorded: Records | Diagnosis) -> list[Redis]:
+    """Return the table of the inventory, and the one that was applied, if that is known."""
+    topology, applied = environment.whole.topology, None
+    with suppress(RedisHaError):
+        if isinstance(recorded, Records):
+            applied = recorded.applied.restored(topology) or records.applied_here(environment)
+    return [topology.redis, *([applied.redis] if applied else [])]
 
 
 def _blank_servers(environment: Environment, verdict: Verdict) -> Diagnosis | None:

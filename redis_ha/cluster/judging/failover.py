@@ -12,10 +12,9 @@ from redis_ha.cluster.reading import acl, redis_replies
 from redis_ha.cluster.state import NO_FAILOVER, RedisState, SentinelState, Snapshot
 from redis_ha.errors import Diagnosis
 from redis_ha.inventory import Inventory
+from redis_ha.inventory.model import USUAL_NODES
 from redis_ha.kinds import Kind
 from redis_ha.places import CMD
-
-USUAL_NODES = 3
 
 
 @dataclass(frozen=True)
@@ -180,26 +179,23 @@ def layout_warnings(topology: Inventory) -> list[Diagnosis]:
 
 
 def size_warnings(topology: Inventory) -> Iterator[Diagnosis]:
-    """Yield a warning for each limit that was not raised when the set grew beyond three nodes."""
-
-    def warning(problem: str, setting: str, more: str = "") -> Diagnosis:
-        fix = f"set `{setting}` and run `{CMD} up`{more}"
-        return Diagnosis(problem, fix=fix, kind=Kind.OUTGROWN)
-
+    """Yield a finding for each limit that the inventory sets too low for its nodes."""
     nodes, replicas = len(topology.redis_nodes), topology.redis.min_replicas_to_write
-    if 0 < replicas < (half := nodes // 2):  # 0 gives up the promise on purpose
-        yield warning(
+    if 0 < replicas < (half := topology.default_min_replicas):  # 0 gives up the promise on purpose
+        yield Diagnosis(
             f"with {nodes} Redis nodes, a failover can lose a write that fewer than {half} "
             "replicas have confirmed",
-            f"redis.min_replicas_to_write = {half}",
-            f", and have clients send `WAIT {half}`",
+            fix=f"set `redis.min_replicas_to_write = {half}` or remove that key, run `{CMD} up`, "
+            f"and have direct clients send `WAIT {half}`",
+            kind=Kind.FEW_CONFIRMATIONS,
         )
     sentinels, quorum = (
         sum(len(node.sentinels) for node in topology.nodes),
         topology.sentinel.quorum,
     )
-    if len(topology.server_nodes) > USUAL_NODES and quorum < (majority := sentinels // 2 + 1):
-        yield warning(
+    if len(topology.server_nodes) > USUAL_NODES and quorum < (majority := topology.default_quorum):
+        yield Diagnosis(
             f"{quorum} of the {sentinels} Sentinels can replace a master that the others reach",
-            f"sentinel.quorum = {majority}",
+            fix=f"set `sentinel.quorum = {majority}` or remove that key, and run `{CMD} up`",
+            kind=Kind.OUTGROWN,
         )

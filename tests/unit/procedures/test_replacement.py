@@ -1,5 +1,6 @@
 """An existing machine is replaced by a change of the inventory."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -11,6 +12,7 @@ from redis_ha.operations import lifecycle, maintenance, rotation
 from redis_ha.provision import replacement
 from redis_ha.provision.request import ProvisionRequest
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.roles import guard
 from tests.unit.procedures import sets
 from tests.unit.procedures.fake.fake_set import FakeSet
 from tests.unit.procedures.sets import KEYS
@@ -73,6 +75,60 @@ def test_guards_know_a_new_machine_before_it_can_become_master(fake):
     before = fake.events[: fake.events.index(promotion)]
     assert {"redis1 install guard.conf", "redis2 install guard.conf"} <= {*before}
     assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_new_machine_does_not_start_while_a_guard_cannot_learn_of_it(fake):
+    up(fake)
+    swap(fake, "redis3")
+    fake.machine("redis2").failing.add("redis/2-configure.sh")
+    with pytest.raises(RedisHaError, match="no space left"):
+        up(fake)
+    assert fake.machine("newredis3").running == {}
+    fake.machine("redis2").failing.clear()
+    up(fake)
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_guard_that_does_not_know_a_node_is_not_healthy(fake):
+    up(fake)
+    old = fake.machine("redis2").files[guard.CONFIG]
+    swap(fake, "redis3")
+    up(fake)
+    fake.machine("redis2").files[guard.CONFIG] = old
+    (problem,) = fake.status()["problems"]
+    assert problem.startswith("redis2: the guard does not know newredis3")
+    up(fake)
+    assert fake.status()["problems"] == []
+
+
+@pytest.mark.parametrize("event", ["newredis2 start redis", "redis1 install inventory.json"])
+def test_leaving_machines_are_not_promoted_if_the_master_stalls(fake, event):
+    def stall_master():
+        fake.redis("redis1").stall(20)
+        for _ in range(30):
+            fake.sleep(1)
+
+    up(fake)
+    swap(fake, "redis2", "redis3")
+    fake.after("redis1 install guard.conf", fake.after, event, stall_master)
+    up(fake)
+    assert not [event for event in fake.events if re.search(" promotes redis[23]", event)]
+    assert (fake.problems(), fake.keys()) == ([], [KEYS] * 3)
+
+
+def test_leaving_machines_can_be_promoted_again_if_they_stay(fake):
+    up(fake)
+    first = fake.topology
+    swap(fake, "redis2", "redis3")
+    fake.machine("redis1").failing.add("redis/2-configure.sh")
+    with pytest.raises(RedisHaError, match="no space left"):
+        up(fake)
+    fake.machine("redis1").failing.clear()
+    fake.topology = first
+    up(fake)
+    fake.sleep(2)  # the guards read their files each second
+    status = fake.status()
+    assert (status["problems"], status["warnings"], status["failover_ready"]) == ([], [], True)
 
 
 def test_machine_is_stopped_although_its_first_command_fails(fake):
