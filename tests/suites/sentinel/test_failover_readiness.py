@@ -10,11 +10,13 @@ from redis_ha.cluster.judging import health, processes
 from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import CheckFailed
+from redis_ha.kinds import Kind
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.operations import drift
 from redis_ha.provision import apply, plan
 from redis_ha.provision.scripts import ScriptRun
+from redis_ha.verdict.read import read_verdict
 
 DETECTION_S = 10.0
 """The time in which a Sentinel detects that it cannot use a server."""
@@ -153,6 +155,15 @@ def test_wrong_passwords_of_sentinels_are_reported(environment: Environment) -> 
         "`sentinel-pass`",
     )
     provision_and_check(environment)
+
+
+@pytest.mark.parametrize("setting", ["appendonly no", "min-replicas-to-write 0"])
+def test_replica_with_weaker_durability_is_reported(environment: Environment, setting: str) -> None:
+    replica = wait.wait_healthy(environment).replicas[0].name
+    send_to_redis(environment, environment.node(replica), "CONFIG", "SET", *setting.split())
+    assert f"{replica} runs with `{setting}`" in str(*read_verdict(environment).problems)
+    provision_and_check(environment)
+    assert Kind.WEAK_DURABILITY not in {one.kind for one in read_verdict(environment).findings}
 
 
 def test_different_settings_of_sentinels_are_reported(environment: Environment) -> None:
