@@ -34,6 +34,7 @@ service_start() { _service start "$1"; }
 service_restart() { _service restart "$1"; }
 service_reload() { _service reload "$1"; }
 service_stop() { _service stop "$1"; }
+service_kill() { _service kill "$1"; }
 
 _service() {
 	local unit
@@ -119,6 +120,7 @@ systemd_restart() {
 systemd_stop() { quietly stop_unit "$1"; }
 # stop_unit UNIT - status 5 means that there is no such unit: a named set gets its units with its files
 stop_unit() { systemctl stop "$1" || [ $? = 5 ]; }
+systemd_kill() { ! systemd_active "$1" || quietly systemctl kill --signal=KILL "$1"; }
 systemd_reload() { quietly systemctl reload "$1"; }
 
 # started_or_die start|restart UNIT - if it fails, print the end of the unit's log
@@ -139,6 +141,7 @@ supervisor_enabled() { :; }
 supervisor_enable() { :; }
 # supervisor_disable NAME - stop it until `up` removes it: after SIGTERM, supervisord would restart some programs
 supervisor_disable() { supervisor_control stop "$NODE:$1" >/dev/null; }
+supervisor_kill() { supervisor_disable "$1"; }
 supervisor_active() {
 	local states
 	states=${STATES:-$(supervisor_control status "$NODE:$1")} || exit
