@@ -101,7 +101,7 @@ class Injection:
     guards_fence: bool = False
     """The guard stops a master that is cut off from its replicas and the Sentinels."""
     syncs_always: bool = False
-    """The servers sync each write to disk before they reply (`appendfsync always`)."""
+    """A write is on a disk before it is confirmed (`appendfsync always`, at least on replicas)."""
 
     @property
     def spared(self) -> tuple[str, ...]:

@@ -24,6 +24,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log, loses_cache
 from redis_ha.roles import TYPO3
+from redis_ha.roles.redis import Syncing, syncing
 
 
 @dataclass(frozen=True)
@@ -111,7 +112,7 @@ class DrillPlan:
             guards_announce=bool(topology.sentinel.handover),
             guards_disconnect=True,
             guards_fence=bool(topology.sentinel.handover),
-            syncs_always=topology.redis.syncs_always,
+            syncs_always=syncing(topology) is not Syncing.NONE,
         )
 
     def settings(self, topology: Inventory) -> dict[str, FigureValue]:
@@ -125,7 +126,7 @@ class DrillPlan:
             "min_replicas_to_write": self.needed(topology),
             "min_replicas_max_lag": topology.redis.min_replicas_max_lag,
             **({"handover": self.handover} if topology.sentinel.handover else {}),
-            **({"appendfsync": "always"} if topology.redis.syncs_always else {}),
+            **({"appendfsync": "always"} if syncing(topology) is Syncing.ALL else {}),
             **({"typo3_mode": hooks.MODE.required_of(TYPO3)(topology)} if self.has_site else {}),
             **({"site": self.site.url} if self.site else {}),
         }
@@ -256,7 +257,7 @@ def _fault_names(environment: Environment, names: str) -> list[str]:
     if names != ALL_FAULTS:
         return split_names(names)
     excluded = set(ONLY_BY_NAME)
-    if loses_cache(environment.provider) and not environment.topology.redis.syncs_always:
+    if loses_cache(environment.provider) and syncing(environment.topology) is Syncing.NONE:
         excluded.add(TOTAL_OUTAGES)
     return [name for name in faults.FAULTS if name not in excluded]
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
-from redis_ha.cluster.reading.client import redis_client, send
+from redis_ha.cluster.changing import data_files
+from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ServerRefused, Unreachable
 from redis_ha.faults.target import REDIS, Target, TargetNode
@@ -104,7 +105,7 @@ def _rewrite(environment: Environment, node: Node) -> None:
         _wait(environment, node, IDLE)
         # A former master closes all connections when it becomes a replica.
         with suppress(Unreachable), redis_client(environment, node) as client:
-            send(client, "BGREWRITEAOF")
+            data_files.start(client, data_files.REWRITE)
             return True
         return False
 

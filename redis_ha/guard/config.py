@@ -25,6 +25,7 @@ class Config(NamedTuple):
         state: the guard's state directory.
         hands_over: `sentinel.handover`.
         history_hours: `backup.history_hours`.
+        appendfsync: `redis.appendfsync`, or `replicas` for its default; empty if adopted.
         path: the file that these settings were read from.
     """
 
@@ -44,6 +45,7 @@ class Config(NamedTuple):
     state: Path
     hands_over: bool = False
     history_hours: int = 0
+    appendfsync: str = ""
     path: Path = Path()
 
     @classmethod
@@ -73,4 +75,5 @@ class Config(NamedTuple):
             state=Path(values["state"]),
             hands_over=values.get("handover") == "yes",
             history_hours=int(values.get("history_hours", 0)),
+            appendfsync=values.get("appendfsync", ""),
         )

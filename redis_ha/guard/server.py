@@ -25,7 +25,7 @@ from .view import (
 )
 
 SETTINGS = (
-    *("masteruser", "masterauth", "replica-priority", "min-replicas-to-write"),
+    *("masteruser", "masterauth", "replica-priority", "min-replicas-to-write", "appendfsync"),
     *(*disk.PLACES, DISKLESS_LOAD),
 )
 CHILDREN = ("aof_rewrite_in_progress", "rdb_bgsave_in_progress", "module_fork_in_progress")
@@ -117,11 +117,8 @@ class OwnServer:
         if not password:  # without a password, Redis would skip the login
             self.connection.call("CONFIG", "SET", "masterauth", BLOCKED_USER)
 
-    def release(self) -> None:
-        """Restore the server's login to its master, so that it can replicate."""
-        self.connection.batch(self._release_command())
-
     def _release_command(self) -> Command:
+        """Return the command that restores the server's login to its master."""
         user = released_user(self.settings["masteruser"], self._config.replica_user)
         password = ("masterauth", "") if self.settings["masterauth"] == BLOCKED_USER else ()
         return "CONFIG", "SET", "masteruser", user, *password

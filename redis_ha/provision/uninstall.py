@@ -24,6 +24,7 @@ from redis_ha.provision.scripts import run_script
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.redis import Syncing, syncing
 from redis_ha.roles.role import Role
 from redis_ha.roles.sentinel import NAME as SENTINEL
 
@@ -58,6 +59,8 @@ def leave(environment: Environment, log: Log, *, opens_ports: bool, is_check: bo
         _remove_files(environment, node, log, is_check=is_check)
     for node in environment.redis_nodes:
         _remove_history(node, log, is_check=is_check)
+    if syncing(environment.topology) is Syncing.REPLICAS:
+        log("sets `appendfsync everysec` on all servers: a power cut can lose the last second")
     log(f"removes the function library {mark.LIBRARY} from the data")
     if is_check:
         return
@@ -100,6 +103,8 @@ def _release(environment: Environment, state: RedisState) -> None:
         priority = CANDIDATE
     with redis_client(environment, node) as client:
         send(client, "CONFIG", "SET", "replica-priority", str(priority), *state.login)
+        if syncing(environment.topology) is Syncing.REPLICAS:  # nothing would follow its role
+            send(client, "CONFIG", "SET", "appendfsync", "everysec")
 
 
 def _remove_mark(environment: Environment) -> None:

@@ -19,7 +19,7 @@ REPLY_BYTES = 64
 """So much of a reply shows an error, a null or a cursor."""
 QUEUED = b"+QUEUED\r\n"
 _UNBLOCKED = re.compile(rb"-UNBLOCKED force unblock|-REDIRECT ").match
-_REFUSED = re.compile(rb"-(READONLY|NOREPLICAS|REDIRECT) ").match
+_REFUSED = re.compile(rb"-(READONLY|MASTERDOWN|NOREPLICAS|REDIRECT) ").match
 
 
 class Conversation:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from enum import IntEnum
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
@@ -135,8 +136,8 @@ class Redis:
     a `sentinel.down_after_ms` above 4500. It is 1 if that time is below 2000, if the hand-over is
     off, or if the set is adopted."""
     appendfsync: Annotated[Literal["everysec", "always"] | None, Setting("appendfsync")] = None
-    """When Redis syncs writes to disk. With `always` each write waits for the disk. Without the
-    key it is `everysec`; an adopted server keeps its own."""
+    """When Redis syncs writes to disk. Without the key the replicas sync each write before they
+    confirm it, and the master once a second; an adopted server keeps its own value."""
     purposes: Annotated[tuple[Purpose, ...], *Unique] = ()
     """Names for groups of keys in the table of `./inv memory`, such as `pages = 3/*`."""
     directives: Directives = Field(default_factory=dict)
@@ -169,12 +170,6 @@ class Redis:
     def is_append_only(self) -> bool:
         """Return True if Redis has an append-only file. Only an adopted one may run without."""
         return _as_text(self.directives.get("appendonly", True)) == "yes"
-
-    @property
-    def syncs_always(self) -> bool:
-        """Return True if Redis syncs each write to disk before it replies."""
-        is_always = "always" in (self.appendfsync, self.directives.get("appendfsync"))
-        return is_always and self.is_append_only
 
     @property
     def aof_names(self) -> tuple[str, ...]:
@@ -333,6 +328,26 @@ def configuration(source: str, needed: Callable[[Any], bool] = is_own) -> File:
         is_rewritten=True,
         needed=needed,
     )
+
+
+class Syncing(IntEnum):
+    """The servers that sync each write to disk before they reply or confirm it."""
+
+    NONE, REPLICAS, ALL = range(3)
+
+
+def syncing(topology: Topology) -> Syncing:
+    """Return which servers of a set sync each write."""
+    settings = topology.table(Redis)
+    value = settings.appendfsync or settings.directives.get("appendfsync")
+    if value == "always" and settings.is_append_only:
+        return Syncing.ALL
+    return Syncing.NONE if value or is_adopted(topology) else Syncing.REPLICAS
+
+
+def guard_settings(topology: Topology) -> frozenset[str]:
+    """Return the settings that differ between servers because the guards set them by role."""
+    return frozenset({"appendfsync"} if syncing(topology) is Syncing.REPLICAS else ())
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:

@@ -36,6 +36,7 @@ from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import programs, runtime_drift
 from redis_ha.provision.access import firewall
 from redis_ha.roles.guard import NAME as GUARD
+from redis_ha.roles.redis import guard_settings
 from redis_ha.verdict import applied, changes, of_roles
 from redis_ha.verdict.differences import node_differences
 from redis_ha.verdict.model import Verdict
@@ -132,7 +133,8 @@ def _judge(
     findings += certificates.ca_warnings(environment, served)
     findings += old_votes.warnings(snapshot)
     findings += memory.warnings(snapshot, environment.topology.table(Monitor).precious)
-    findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
+    ignored = {*known, *guard_settings(environment.topology)}
+    findings += [finding.diagnosis for finding in node_differences(snapshot, ignored)]
     verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
     return _without_guesses(verdict)
 
@@ -236,8 +238,10 @@ def _with_causes(
     }
     yield from (one for one in findings if one.node not in explained_on.get(one.kind, ()))
     for finding in processes.diagnose(states):
-        is_guard = finding in stopped_guards.values()  # it keeps the kind that `monitor` uses
-        yield replace(finding, kind=Kind.UNGUARDED) if is_guard else finding
+        if finding in stopped_guards.values():  # it keeps the kind that `monitor` uses
+            yield replace(finding, problem=finding.problem + guards.NEEDED, kind=Kind.UNGUARDED)
+        else:
+            yield finding
 
 
 def _read_processes(

@@ -18,7 +18,7 @@ from redis_ha.cluster.judging.storage import (
     reported_damage,
     rewrite_shortage,
 )
-from redis_ha.cluster.reading.client import ignoring_refusal, redis_client, send
+from redis_ha.cluster.reading.client import ignoring_refusal, redis_client, send, server_reply
 from redis_ha.cluster.state import RedisState, Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, RedisHaError, ServerRefused, TimedOut, Unreachable
@@ -35,6 +35,7 @@ APPEND_ONLY = "appendonly"
 SNAPSHOT, REWRITE = "BGSAVE", "BGREWRITEAOF"
 STATUS = {SNAPSHOT: "rdb_last_bgsave_status", REWRITE: "aof_last_bgrewrite_status"}
 """The field of INFO with the result of each command that writes a data file."""
+SERVE_STALE_DATA = ("CONFIG", "SET", "replica-serve-stale-data")
 REWRITE_STATE = ("aof_enabled", "aof_rewrites", "aof_rewrite_in_progress")
 """The INFO fields of which at least one changes when Redis switches to new files."""
 WRITE_S = 3600
@@ -66,12 +67,30 @@ def write(client: redis.Redis, node: Node, command: str) -> None:
     """
     _wait_written(client, node, command)
     try:
-        send(client, command)
+        start(client, command)
     except redis.ResponseError as error:
         if "already in progress" not in str(error):  # Redis may just have started one itself
             raise _not_written(client, node, f" ({error})") from None
     if not _wait_written(client, node, command):
         raise _not_written(client, node)
+
+
+def start(client: redis.Redis, command: str) -> None:
+    """Start a command in `STATUS`, also on a server that refuses it because it has no master.
+
+    Redis runs the commands of one packet without interruption, so no client reads old data.
+    """
+    try:
+        send(client, command)
+    except redis.ResponseError as error:
+        if not (server_reply(error) or "").startswith("MASTERDOWN"):
+            raise
+        pipeline = client.pipeline(transaction=False)
+        for words in ((*SERVE_STALE_DATA, "yes"), (command,), (*SERVE_STALE_DATA, "no")):
+            send(pipeline, *words)
+        _, reply, _ = pipeline.execute(raise_on_error=False)
+        if isinstance(reply, redis.ResponseError):
+            raise reply from None
 
 
 def find_damage(client: redis.Redis, node: Node) -> str:

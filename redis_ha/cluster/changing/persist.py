@@ -32,6 +32,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
 from redis_ha.roles.process import Process
 from redis_ha.roles.redis import NAME as REDIS
+from redis_ha.roles.redis import guard_settings
 
 SCRIPT = "provision/redis/put-back.sh"
 PLACED = frozenset({"replicaof", "dir", "replica-priority"})
@@ -66,6 +67,13 @@ class ConfigFile:
         """Return it without the lines of these users."""
         return replace(self, text=acl.without_users(self.text, users))
 
+    def without_settings(self, names: Collection[str]) -> "ConfigFile":
+        """Return it without the lines of these settings."""
+        keys = {(name,) for name in names}
+        lines = self.text.splitlines(keepends=True)
+        kept = (line for line in lines if keys.isdisjoint(config_file.parse_config(line)))
+        return replace(self, text="".join(kept))
+
     def differing(self, settings: Mapping[str, str]) -> dict[str, tuple[str, str]]:
         """Return the settings whose value in memory differs from the file.
 
@@ -98,6 +106,7 @@ def read_saved(environment: Environment, snapshot: Snapshot) -> dict[str, SavedS
 
     def read(node: Node) -> SavedSettings:
         file, state = read_config_files(node, _config_path(node)), states[node.name]
+        file = file.without_settings(guard_settings(environment.topology))
         if acl.has_deleted(state.info):
             file = file.without(acl.deleted_users(file.text.splitlines(), state.users))
         return SavedSettings(file, file.differing(state.settings))
@@ -259,7 +268,7 @@ def persist(environment: Environment, target: Server, log: Log) -> list[str]:
         with server_connection(environment, target) as client:
             if target.role == REDIS:
                 data_files.repair_if_damaged(client, node, log)
-            server = _read_server(node, target.process, client)
+            server = _read_server(environment, target, client)
             save = _save_redis if server.settings else _save_sentinel
             if gaps.exist(node, server.settings, log):
                 gaps.close(environment, node, log)
@@ -296,11 +305,12 @@ def data_only(environment: Environment, server: Server, log: Log) -> None:
             data_files.repair_if_damaged(client, server.node, log)
 
 
-def _read_server(node: Node, process: Process, client: redis.Redis) -> ServerConfig:
+def _read_server(environment: Environment, target: Server, client: redis.Redis) -> ServerConfig:
+    node, process = target.node, target.process
     users = tuple(str(line) for line in send(client, "ACL", "LIST"))
     reply = client.config_get("*") if process.role == REDIS else {}
     path = node.path(process.config)
-    file = read_config_files(node, path)
+    file = read_config_files(node, path).without_settings(guard_settings(environment.topology))
     deleted: frozenset[str] = frozenset()
     if not reply or acl.has_deleted(client.info("commandstats")):
         deleted = acl.deleted_users(_user_lines(node, file), users)

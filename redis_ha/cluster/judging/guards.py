@@ -31,6 +31,7 @@ from redis_ha.text import printable
 from redis_ha.wait import poll
 
 ACKNOWLEDGE = f"review the saved data, then run `{CMD} heal --acknowledge`"
+NEEDED = ", and a failover needs the guards"
 HANG_S = 5
 """A guard that is silent for this long is hung: it normally sends several commands a second."""
 CONNECTS_S, STARTS_S = 2.0, 15.0
@@ -235,7 +236,7 @@ def read_connected(
 def diagnose(guarded: GuardedSet) -> Iterator[Diagnosis]:
     """Yield failed guards, why the set is waiting, and what guards and proxies report."""
     for name in guarded.unguarded:
-        problem = "guard is not connected to its Redis"
+        problem = f"guard is not connected to its Redis{NEEDED}"
         fix = f"`{CMD} logs.guard` shows why, and `{CMD} up` repairs and starts it"
         if name in guarded.idle_s:
             problem = f"guard is hung: it has sent no command for {guarded.idle_s[name]} s"

@@ -18,6 +18,7 @@ from redis_ha.inventory import Inventory, NodeSpec
 from redis_ha.inventory.files import NODES
 from redis_ha.inventory.model import Backup, tables
 from redis_ha.roles import redis, sentinel
+from redis_ha.roles.redis import syncing
 
 Table = dict[str, Any]
 Tables = dict[str, Any]
@@ -82,7 +83,7 @@ def _raises_lag(old: Inventory, new: Inventory) -> bool:
 
 
 def _durability(inventory: Inventory) -> int:
-    return inventory.redis.is_append_only + inventory.redis.syncs_always
+    return inventory.redis.is_append_only + syncing(inventory)
 
 
 def _history_hours(inventory: Inventory) -> int:

@@ -35,10 +35,10 @@ from redis_ha.providers import loses_cache
 from redis_ha.provision import apply
 from redis_ha.provision.plan import required_roles
 from redis_ha.roles import guard
+from redis_ha.roles.redis import Syncing, syncing
 from redis_ha.wait import now_s, pause_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support.output import print_round
-from tests.suites.support.server_settings import query_all, write_before_replies
 from tests.suites.support.steps import restart_by_systemd
 from tests.suites.support.uncooperative_sentinels import longer_failover_timeout, split_the_vote
 from tests.suites.support.writes_under_load import (
@@ -169,29 +169,13 @@ UNSYNCED_S = 2.0
 def test_writes_resume_after_an_outage_of_all_nodes_and_none_is_lost(
     environment: Environment, save_record: SaveRecord, fault: str, light_load: float
 ) -> None:
-    if fault == "cold-start" and not loses_cache(environment.provider):
-        write_before_replies(environment)
     drill = run_round(environment, save_record, fault, light_load)
     (round_,) = drill.rounds
-    may_lose = loses_cache(environment.provider) and not environment.topology.redis.syncs_always
+    may_lose = loses_cache(environment.provider) and syncing(environment.topology) is Syncing.NONE
     if round_.writes.lost and fault == "cold-start" and may_lose:
         assert_lost_only_unsynced_writes(drill)
     else:
         assert (round_.writes.lost, round_.problems, drill.verdict) == (0, (), "valid")
-
-
-@pytest.mark.timeout(300)
-def test_a_cold_start_with_the_shipped_setting_loses_only_unsynced_writes(
-    environment: Environment, save_record: SaveRecord, light_load: float
-) -> None:
-    """On a busy disk, `everysec` keeps the last writes in memory, so even a kill can take them."""
-    syncs = query_all(environment, "CONFIG", "GET", "appendfsync")
-    assert all("everysec" in str(reply) for reply in syncs), syncs
-    drill = run_round(environment, save_record, "cold-start", light_load)
-    (round_,) = drill.rounds
-    assert round_.writes.acknowledged > 0
-    assert all(loss.from_s > -UNSYNCED_S and loss.to_s < 1 for loss in round_.losses)
-    assert [problem for problem in round_.problems if "lost power before" not in problem] == []
 
 
 def assert_lost_only_unsynced_writes(drill: Drill) -> None:

@@ -5,13 +5,17 @@ A failed test leaves the logs of its nodes in `reports/soak`.
 """
 
 import resource
+import shutil
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import replace
+from random import Random
 from signal import SIGCONT, SIGSTOP
+from threading import Timer
 
 import pytest
+import redis
 
 from redis_ha.guard.config import Config
 from redis_ha.guard.server import OwnServer
@@ -162,24 +166,64 @@ def test_planned_stop_of_a_master_without_append_only_file(case: Case, command: 
     case.assert_nothing_lost(may_alarm=False)
 
 
-def test_down_and_up_after_a_failover_without_guards(case: Case) -> None:
+def test_failover_waits_for_stopped_guards(case: Case) -> None:
+    nodes = case.nodes
     pause_until(now_s() + NOTICES_S)
-    case.nodes.terminate(case.replicas, GUARD)
+    nodes.terminate(case.replicas, GUARD)
     case.write()
-    case.nodes.terminate([case.master], GUARD)
-    with case.writer.running():
-        case.fail_over(REDIS)
-    succeeded(case.nodes.run("down"))
-    succeeded(case.nodes.run("up"))
+    nodes.terminate([case.master], GUARD)
+    assert "a failover needs the guards" in str(nodes.run("status", "--json").record["problems"])
+    nodes.kill([case.master], REDIS)
+    assert not case.writer.write(timeout_s=5 * DOWN_AFTER_S)
+    succeeded(nodes.run("down"))
+    succeeded(nodes.run("up"))
     case.assert_nothing_lost()
+
+
+@pytest.mark.parametrize(
+    "seed", [pytest.param(seed, marks=[pytest.mark.night] * (seed > 0)) for seed in range(30)]
+)
+def test_guards_restart_during_a_failover(case: Case, seed: int) -> None:
+    """The master wakes up, and may confirm writes with one replica while the other is promoted."""
+    nodes, random = case.nodes, Random(seed)
+    pause_until(now_s() + NOTICES_S)
+    with case.writer.running():
+        start_s = now_s()
+        nodes.signal(SIGSTOP, [case.master], REDIS)
+        hang_s = DOWN_AFTER_S + random.uniform(0.5, 1.5)
+        waking = Timer(hang_s, nodes.signal, (SIGCONT, [case.master], REDIS))
+        waking.start()
+        pause_until(start_s + random.uniform(0, DOWN_AFTER_S + 1.5))
+        nodes.terminate(nodes.names, GUARD)
+        pause_until(now_s() + random.uniform(0, 3))
+        nodes.start(nodes.names, GUARD)
+        waking.join()
+        case.write()
+    case.assert_nothing_lost()
+
+
+def test_master_without_its_peers_refuses_reads_and_resumes_beside_a_blank_one(case: Case) -> None:
+    nodes, (blank, _) = case.nodes, case.replicas
+    nodes.kill(case.replicas, *MACHINE)
+    wait_until(
+        lambda: nodes.info(case.master).get("role") == "slave",
+        what="the master steps down",
+        timeout_s=RETURNS_S,
+    )
+    with nodes.client(case.master, user="app") as client, pytest.raises(redis.RedisError):
+        client.dbsize()
+    assert nodes.run("status").status == 1
+    for folder in ("var/lib/redis/appendonlydir", "var/lib/redis-ha/guard"):
+        shutil.rmtree(nodes.folder / blank / folder)
+    nodes.start([blank], *MACHINE)
+    case.write()
+    assert nodes.master() == case.master
+    case.assert_nothing_lost(may_alarm=False)
 
 
 @pytest.mark.parametrize("fault", ["restarts", "hangs"])
 def test_stale_replica_continues_while_the_complete_one_is_away(case: Case, fault: str) -> None:
     nodes, (complete, stale) = case.nodes, case.replicas
-    if fault == "restarts":
-        # On a busy disk, `everysec` could lose the last mark, and the replica would not be intact.
-        assert nodes.ask(complete, "CONFIG", "SET", "appendfsync", "no")
     nodes.signal(SIGSTOP, [stale], REDIS)
     case.pad()
     case.write()

@@ -75,12 +75,3 @@ def query_all(environment: Environment, *words: str) -> list[Any]:
         with redis_client(environment, node) as client:
             replies.append(send(client, *words))
     return replies
-
-
-def write_before_replies(environment: Environment) -> None:
-    """Let each Redis put a write into its file before it replies, until it restarts.
-
-    With `appendfsync everysec` it keeps writes in memory while the disk is busy. A kill of all
-    servers then takes them, which is a limit of the guard.
-    """
-    query_all(environment, "CONFIG", "SET", "appendfsync", "no")

@@ -29,7 +29,6 @@ from redis_ha.templates import PROJECT
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.suites.conftest import SaveRecord
 from tests.suites.support import visitors
-from tests.suites.support.server_settings import write_before_replies
 from tests.suites.support.visitors import Response, Visitor, Visits, visiting
 
 SESSION_ERROR = re.compile(r"redis-ha: a session .*")
@@ -146,7 +145,6 @@ def test_visitors_keep_their_sessions_during_a_failover(
 def test_without_redis_pages_first_wait_and_then_fail_at_once(
     environment: Environment, urls: list[str], save_record: SaveRecord
 ) -> None:
-    write_before_replies(environment)
     visitor_ = visitor(urls)
     grace_s = proxy_service.grace_s(environment.topology)
     with faults.inject("kill", make_target(environment, "kill", "all")) as at_s:

@@ -38,6 +38,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.optional.proxy.role import Proxy
 from redis_ha.optional.web.clients import WebLoad
 from redis_ha.report import junit, markdown, phrases
+from redis_ha.roles.redis import Redis
 from tests.unit import builders
 from tests.unit.builders import after_failover, operation, redis_view, snapshot, writes
 from tests.unit.faults import doubles
@@ -491,7 +492,7 @@ def test_total_power_outage_explains_lost_writes(
     stage.operations = [*steady(), operation(107.0)]
     stage.operations = [op for op in stage.operations if op.node == "redis1"]
     stage.lacks = {"redis1": {"before:7", "before:2"}, "redis2": {"before:7", "before:2"}}
-    built = stage.environment()
+    built = stage.environment().with_tables(Redis(appendfsync="everysec"))
     doubles.powered(built, loses_cache=loses_cache)
     (result,) = run.run_drill(built, DrillPlan(fault, tmp_path, "all")).rounds
     assert (result.writes.lost, result.problems) == (2, problems)

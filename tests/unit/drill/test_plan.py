@@ -15,6 +15,7 @@ from redis_ha.errors import InventoryError, NotApplicable, RedisHaError, TimedOu
 from redis_ha.faults import FAULTS
 from redis_ha.nodes.environment import Environment
 from redis_ha.optional.typo3.role import Typo3
+from redis_ha.roles.redis import Redis
 from tests.unit import builders
 from tests.unit.faults import doubles
 
@@ -112,6 +113,8 @@ def test_all_leaves_out_cold_start_if_power_cut_clears_cache(
     environment: Environment,
 ) -> None:
     doubles.powered(environment, loses_cache=True)
+    assert "cold-start" in [plan.fault for plan in series_plans(environment, "all", 1, Path())]
+    environment = environment.with_tables(Redis(appendfsync="everysec"))
     names = [plan.fault for plan in series_plans(environment, "all", 1, Path())]
     assert set(FAULTS) - set(names) == {"sentinel-failover", "upgrade", "restore", "cold-start"}
     (plan,) = series_plans(environment, "cold-start", 1, Path())

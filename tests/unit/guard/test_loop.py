@@ -55,46 +55,39 @@ def test_old_decision_to_resume_counts_only_for_the_same_process(bench, fault, r
     assert bool(bench.sent(master, PROMOTE)) is resumes
 
 
-@pytest.mark.parametrize(
-    ("number", "fault", "is_released"),
-    [
-        pytest.param(0, faults.wait, True, id="master"),
-        pytest.param(1, faults.wait, True, id="replica"),
-        pytest.param(0, lambda node: node.redis.drop_replicas(), False, id="lone master"),
-        pytest.param(1, lambda node: node.redis.follow(None), False, id="no link"),
-    ],
-)
-def test_guard_that_ends_releases_only_a_part_of_the_set(bench, number, fault, is_released):
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "replica"])
+def test_guard_that_ends_leaves_its_server_held(bench, number):
     node = bench.nodes[number]
-    for each in bench.nodes:
-        faults.kill_guard(each)
-
-    def tick_and_end(parts):
-        guard = Guard(node.config, parts.system)
-        guard.tick()
-        fault(node)
-        if node.redis.is_master:
-            guard.tick()
-        guard.end()
-
-    bench.in_place_of_guard(node, tick_and_end)
-    assert node.redis.is_held is not is_released
-
-
-def test_guard_that_ends_while_its_master_is_replaced_keeps_the_replica_held(bench):
-    """The old master still confirms writes with this replica, and the promoted one lacks them."""
-    master, *replicas = bench.nodes
-    faults.force_failover(master)
-    bench.run_until(lambda: any(node.redis.is_master for node in replicas))
-    (node,) = (node for node in replicas if not node.redis.is_master)
-
-    def end(parts):
-        Guard(node.config, parts.system).end()
-        return parts.own.read()
-
-    server = bench.in_place_of_guard(node, end)
-    assert (server.is_linked, server.follows) == (True, master.address)
+    faults.stop_guard(node)
+    node.redis.settings["masteruser"] = ""  # as after a handshake that an error has cut short
+    bench.run_until(lambda: not node.guard.is_alive)
     assert node.redis.is_held
+
+
+@pytest.mark.parametrize("hands_over", [True, False])
+def test_master_resumes_without_a_full_sync_after_an_outage_of_the_network(start, hands_over):
+    bench = start(hands_over=hands_over)
+    master, *replicas = bench.nodes
+    for node in bench.nodes:
+        faults.cut_off(node)
+    assert 2 < bench.run_until(lambda: not master.redis.is_master) < 10
+    start_s = bench.clock.now
+    bench.run(3)
+    faults.tilt_sentinels(master)  # otherwise they may fail over before they reach it again
+    faults.mend_network(master)
+    assert bench.pause_s() < 5
+    bench.run_until(lambda: sum(node.redis.is_linked for node in bench.nodes) == len(replicas))
+    assert not [text for at_s, text in bench.world.lines if at_s > start_s and "a copy" in text]
+
+
+def test_master_resumes_when_one_peer_returns_blank(bench):
+    master, blank, other = bench.nodes
+    faults.reinstall(blank)
+    faults.stop_machine(other)
+    bench.run_until(lambda: not master.redis.is_master)
+    faults.boot(blank)
+    assert bench.pause_s() < 5
+    assert master.redis.is_master
 
 
 def lose_replicas(node):

@@ -2,7 +2,18 @@
 
 import pytest
 
-from redis_ha.guard import actions, compare, heir, link, memory, recovery, rules, support, terms
+from redis_ha.guard import (
+    actions,
+    compare,
+    heir,
+    link,
+    loop,
+    memory,
+    recovery,
+    rules,
+    support,
+    terms,
+)
 from redis_ha.guard.election import Election
 from redis_ha.guard.mark import Mark
 from redis_ha.guard.risk import Risk
@@ -116,6 +127,17 @@ def master_is_not_fenced(patch):
     patch(support, "supported_until", lambda *_: float("inf"))
 
 
+def guard_releases_its_server_at_its_end(patch):
+    def release(guard):
+        guard._own.connection.call("CONFIG", "SET", "masteruser", "")
+
+    patch(loop.Guard, "end", release)
+
+
+def cut_off_master_keeps_its_role(patch):
+    patch(rules, "_may_be_replaced", lambda view, own: False)
+
+
 @pytest.mark.parametrize(
     ("plant", "sequence", "violation"),
     [
@@ -140,6 +162,8 @@ def master_is_not_fenced(patch):
         (data_are_not_passed_on, "newest-replica-in-maintenance", OUTAGE),
         (dead_link_is_kept, "firewall-forgets-connections", OUTAGE),
         (master_is_not_fenced, "master-is-cut-off", "beside its successor"),
+        (guard_releases_its_server_at_its_end, "guards-restart-in-a-failover", LOST),
+        (cut_off_master_keeps_its_role, "master-stays-cut-off", "serves old data"),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )

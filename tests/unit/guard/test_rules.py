@@ -29,9 +29,8 @@ def master(address="a", mark=MARK, replicas=0, **changes):
 
 
 def started(address, mark=MARK, **report):
-    return replica(
-        address, mark, report={"is_complete": False} | report, has_replicated=False, follows=""
-    )
+    report = {"is_complete": False} | report
+    return replica(address, mark, report=report, has_replicated=False, follows="", run_id="new")
 
 
 def recovering(address, mark=MARK, **report):
@@ -185,6 +184,43 @@ def test_master_without_replicas(state, expected):
     assert rules.decide(state).step is expected
 
 
+def isolated(own, **changes):
+    return view(own, **{"sentinels": AGREED[:1], "isolated_s": LONG_S} | changes)
+
+
+@cases(
+    ("most Sentinels are away", isolated(master()), True),
+    ("it still lists its replicas", isolated(master(replicas=2)), True),
+    ("it has its replicas", isolated(master(replicas=1, good_replicas=1)), False),
+    ("only for a moment", isolated(master(), isolated_s=1.9), False),
+    ("for less than `down_after_ms`", isolated(master(), down_after_s=10), False),
+    ("it needs no replicas", isolated(master(), min_replicas=0), False),
+)
+def test_master_that_is_cut_off_steps_down(state, expected):
+    assert (rules.decide(state).step is Step.STEP_DOWN) is expected
+
+
+@pytest.mark.parametrize(
+    ("count", "answers", "expected"), [(3, 1, True), (3, 2, False), (4, 2, False), (5, 2, True)]
+)
+def test_guard_is_isolated_if_the_other_sentinels_are_a_majority(count, answers, expected):
+    assert view(A, sentinels=AGREED[:answers], sentinel_count=count).is_isolated is expected
+
+
+STEPPED_DOWN, BLANK = replica("a", follows=""), started("b", None)
+
+
+@cases(
+    ("only a blank peer returns", view(STEPPED_DOWN, BLANK), Step.RESUME),
+    ("it has restarted", view(started("a"), BLANK), Step.WAIT),
+    ("a failover has happened", view(STEPPED_DOWN, BLANK, sentinels=NEXT_EPOCH), Step.WAIT),
+    ("that peer had more", view(STEPPED_DOWN, started("b", None, lost_mark=NEW)), Step.WAIT),
+    ("too few Sentinels return", view(STEPPED_DOWN, BLANK, sentinels=AGREED[:1]), Step.WAIT),
+)
+def test_master_that_has_stepped_down_resumes_in_its_term(state, expected):
+    assert rules.decide(state).step is expected
+
+
 def joined_by(mark=MARK, follows="a", **report):
     """Return the view of a master whose only intact replica needs a full sync."""
     report = UNMEASURED | {"state": JOINING} | report
@@ -239,6 +275,9 @@ def not_eligible(server):
     ("and has been down", following(LINKED_C, sentinels=DOWN), Step.DROP_LINK),
     ("for too few", following(sentinels=first(naming("a"), is_down=True, down_s=9)), Step.FOLLOW),
     ("no server may take over", view(not_eligible(LINKED_B), sentinels=DOWN), Step.FOLLOW),
+    ("it is cut off", isolated(SILENT_LINK), Step.DROP_LINK),
+    ("for a moment", isolated(SILENT_LINK, isolated_s=1), Step.FOLLOW),
+    ("together with its master", isolated(LINKED_C), Step.FOLLOW),
     ("another is named", following(sentinels=naming("c")), Step.DROP_LINK),
     ("by too few", following(sentinels=naming("c")[:1]), Step.FOLLOW),
     ("only guards reach its master", following(A, LINKED_C, sentinels=DOWN), Step.DROP_LINK),

@@ -108,8 +108,9 @@ def test_server_without_a_password_is_held_and_released(bench):
     settings |= {"masteruser": "", "masterauth": ""}
     bench.run(0.5)
     assert (settings["masteruser"], settings["masterauth"]) == ("held:", "held")
-    bench.in_place_of_guard(replica, lambda guard: (guard.own.read(), guard.own.release()))
-    assert (settings["masteruser"], settings["masterauth"]) == ("", "")
+    replica.redis.follow(None)
+    bench.run_until(lambda: replica.redis.is_linked)
+    assert bench.sent(replica, "CONFIG SET masteruser  masterauth ; REPLICAOF")
 
 
 @pytest.mark.parametrize(

@@ -119,7 +119,8 @@ def test_invalid_directive_is_refused(
     [
         (
             "redis/redis.conf.j2",
-            {*redis.REDIS_KEYS, *DEFAULT_DIRECTIVES, *USER_DIRECTIVES["redis"], *TLS_DIRECTIVES},
+            {*redis.REDIS_KEYS, *DEFAULT_DIRECTIVES, *USER_DIRECTIVES["redis"], *TLS_DIRECTIVES}
+            | {"replica-serve-stale-data"},
         ),
         (
             "sentinel/redis-sentinel.conf.j2",

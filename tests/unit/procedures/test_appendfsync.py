@@ -24,6 +24,24 @@ def test_key_is_applied_without_a_restart_and_a_difference_is_drift(fake):
     assert fake.status()["changed"] == []
     change(fake, appendfsync=None)
     fake.provision()
+    assert_only_replicas_sync(fake)
+
+
+def assert_only_replicas_sync(fake):
+    fake.world.sleep(5)
+    assert fake.master.settings["appendfsync"] == "everysec"
+    replicas = [fake.redis(name) for name in fake.world.machines if fake.redis(name).follows]
+    assert [replica.settings["appendfsync"] for replica in replicas] == ["always"] * 2
+    status = fake.status()
+    assert (status["changed"], status["warnings"]) == ([], [])
+
+
+def test_default_follows_a_switchover_and_is_no_drift(fake):
+    assert_only_replicas_sync(fake)
+    fake.run("switchover")
+    assert_only_replicas_sync(fake)
+    change(fake, appendfsync="everysec")
+    fake.provision()
     assert values(fake) == {"everysec"}
 
 

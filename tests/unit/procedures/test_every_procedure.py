@@ -128,9 +128,9 @@ def test_removal_opens_the_gate_only_for_the_removed_node(empty):
 
 
 OF_THE_MOMENT = re.compile(
-    r"replicaof|replica-priority|masteruser|sentinel (monitor|known-|config-epoch)"
+    r"replicaof|replica-priority|masteruser|appendfsync|sentinel (monitor|known-|config-epoch)"
 )
-"""Which node is master may depend on the moment of Ctrl-C, and so may how a server is held."""
+"""Which node is master may depend on the moment of Ctrl-C, and so may what the guards set."""
 
 
 def end_of(fake):

@@ -77,6 +77,8 @@ REDIS = [
     "REPLICAOF 127.0.0.1 {unused}",
     "SET key value",
     "INFO everything",
+    "CONFIG SET replica-serve-stale-data no",
+    *("PING", "EXISTS key", "BGSAVE", "BGREWRITEAOF", "ROLE", "SET key value"),
     "CONFIG REWRITE",
 ]
 SENTINEL = [

@@ -87,7 +87,8 @@ def test_loading_is_planned_only_after_a_start(fake, watch, uptime_s, count):
 
 def test_blind_monitor_says_so_and_resolves_nothing(fake, watch):
     fake.machine("redis3").stop("guard")
-    assert watch(40) == ["[warning] PROBLEM: redis3: guard is not connected to its Redis"]
+    problem = "redis3: guard is not connected to its Redis, and a failover needs the guards"
+    assert watch(40) == [f"[warning] PROBLEM: {problem}"]
     for server in fake.world.servers():
         server.set_user("monitor", ["off"])
     (line,) = watch(50)

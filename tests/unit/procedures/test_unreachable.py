@@ -104,7 +104,8 @@ def test_watch_prints_each_change_of_the_verdict(fake):
 
     assert printed() == ""
     machine.stop("guard")
-    assert printed().endswith("redis2: guard is not running; `./inv provision.guard` starts it")
+    problem = "redis2: guard is not running, and a failover needs the guards"
+    assert printed().endswith(f"{problem}; `./inv provision.guard` starts it")
     assert (len(statuses[-1].problems), printed()) == (1, "")
     machine.start("guard")
     assert printed().endswith("\nhealthy: redis1 is master")

@@ -29,6 +29,7 @@ from redis_ha.nodes.accounts import hashed
 from redis_ha.secrets import MASK
 
 OF_DRILL = frozenset({"key-load-delay", "loading-process-events-interval-bytes"})
+APPENDFSYNC = ("appendfsync",)
 WRITTEN = frozenset(
     [
         DEFAULT_USER,
@@ -38,12 +39,12 @@ WRITTEN = frozenset(
         ("replica-priority",),
         ("replicaof",),
         ("masteruser",),
+        APPENDFSYNC,
         *((name,) for name in OF_DRILL),
     ]
 )
 """Settings that a rewrite adds: the password as an ACL user, a default, options of the command
-line, the priority, the master and the user, which the guard sets after each start, and settings of
-the drill `crash`."""
+line, what the guard sets after each start, and settings of the drill `crash`."""
 OPTIONAL_LINES = {
     "redis": """
         protected-mode yes
@@ -170,7 +171,7 @@ def setting_differences(expected: str, current: str) -> list[SettingDiff]:
     new, old = parse_config(expected), parse_config(current)
     if expected.startswith(PARTIAL):
         old = _in_effect(old, new)
-    ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER} & new.keys()))
+    ignored = unmanaged(expected, current) | (WRITTEN - ({DEFAULT_USER, APPENDFSYNC} & new.keys()))
     ignored -= {(name,) for name in OF_DRILL & (from_inventory(expected) | from_inventory(current))}
     if DEFAULT_USER in new and any(key[:2] == MONITOR for key in new):
         # The user's line wins: a Sentinel keeps writing the `requirepass` that it started with.

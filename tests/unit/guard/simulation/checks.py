@@ -13,6 +13,7 @@ D is `down-after-milliseconds`, and T the recovery of a restarted server. A run 
 - With `sentinel.handover`, a master with a working guard acknowledges a write while its successor
   takes writes. The exception is "forced": the successor follows within `failover-timeout` of
   `SENTINEL FAILOVER` or a reset of the Sentinels, and the master was cut off at most D + 0.5 s ago.
+- A master with a working guard still serves reads 10 s after its successor has confirmed a write.
 - A short disturbance makes the fence drop a replica, or a master that is cut off takes writes
   after D + 0.5 s.
 - A client that keeps its connection stays with a replica, `maxmemory` stays changed, or the
@@ -32,6 +33,7 @@ from tests.unit.guard.simulation.world import Violation
 
 OUTAGE_S = DOWN_AFTER_S + 5
 RECOVERY_S = max(10, 5 * DOWN_AFTER_S)
+OLD_READS_S = 10
 CUTS_S = 2 * OUTAGE_S
 LOOK_S = 0.25
 UP_S = 60
@@ -136,6 +138,19 @@ def misleads_clients(node):
     return any(_sees_replicas(guard, master) for guard in guards for master in masters)
 
 
+def serves_old_data(node):
+    """Return whether a master with a working guard lacks writes that its successor has."""
+    redis, world = node.redis, node.world
+    if not (world.setup.has_guarantee and node in world.masters and _is_guarded(node)):
+        return False
+    successors = (one.redis for one in world.masters if one.redis.promoted_s > redis.promoted_s)
+    return any(world.confirmed & one.data.writes & ~redis.data.writes for one in successors)
+
+
+def _is_guarded(node):
+    return not (node.world.is_without_guard(node) or node.is_slow or node.redis.is_frozen)
+
+
 def _has_working_guard(node):
     return is_working(node) and not (node.redis.is_loading or node.world.is_without_guard(node))
 
@@ -162,6 +177,8 @@ class Watch:
         self.world, self.able_since_s = world, world.clock.now
         self._right_s = dict.fromkeys(world.sentinel_nodes, world.clock.now)
         """When each Sentinel last misled no client."""
+        self._current_s = dict.fromkeys(world.nodes, world.clock.now)
+        """When each server last served no old data."""
 
     def restart_count(self):
         """A new fault begins a new outage."""
@@ -192,6 +209,10 @@ class Watch:
             self._check_service(now)
         for node in world.nodes:
             self._check_node(node)
+            if not serves_old_data(node):
+                self._current_s[node] = now
+            elif now - self._current_s[node] > OLD_READS_S:
+                raise Violation(f"{node} serves old data for {OLD_READS_S} s")
 
     def _check_service(self, now):
         world, limit_s = self.world, longest_outage_s(self.world)

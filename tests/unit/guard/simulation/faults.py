@@ -31,6 +31,11 @@ def _lose_since(node, seconds):
     node.world.excused["unnoticed"] |= before & ~node.file.data.writes & ~node.noted
 
 
+def _unsynced_s(node):
+    """Return the time since Redis last synced a write at once."""
+    return max(0, node.world.clock.now - node.synced_s - 1e-6)
+
+
 def _running(node):
     redis = node.redis
     return redis if redis.is_alive and not redis.is_frozen and not redis.is_loading else None
@@ -71,6 +76,7 @@ def crash_during_a_sync(node):
     if node.redis.is_alive and not world.setup.syncs_always:
         written_s = max(node.redis.started_s, node.file.rewritten_s)
         unwritten_s = min(world.random.choice(UNWRITTEN_S), world.clock.now - written_s)
+        unwritten_s = min(unwritten_s, _unsynced_s(node))
     _crash_and_lose(node, unwritten_s)
     node.is_damaged |= node.file.data.mark != before.mark
 
@@ -97,7 +103,9 @@ def cut_power(node):
     stop_machine(node)
     if was_running and not world.setup.syncs_always:
         since_rewrite_s = world.clock.now - node.file.rewritten_s  # Redis syncs its result
-        _lose_since(node, min(world.random.uniform(0, UNSYNCED_S), since_rewrite_s))
+        _lose_since(
+            node, min(world.random.uniform(0, UNSYNCED_S), since_rewrite_s, _unsynced_s(node))
+        )
 
 
 def cut_all_power(node):
@@ -110,7 +118,7 @@ def cut_all_power(node):
 def boot(node):
     node.has_power = True
     node.start_redis(node.world.random.choice((0, 0, 0, 1, 5)))
-    node.start_guard()
+    _keep_guard(node)
     node.start_sentinel()
 
 
@@ -148,7 +156,13 @@ def wake(node):
     for process in node.processes:
         process.thaw()
     if node.redis.is_alive:
-        node.start_guard()
+        _keep_guard(node)
+
+
+def _keep_guard(node):
+    """Start a guard, or the next one as soon as this one has ended."""
+    node.guard.restart_s = 0.1
+    node.start_guard()
 
 
 def kill_guard(node):
@@ -160,6 +174,17 @@ def kill_guard(node):
 def restart_guard(node):
     kill_guard(node)
     node.world.clock.after(1, node.start_guard)
+
+
+def stop_guard(node):
+    node.guard.must_end = True
+
+
+def restart_all_guards(node):
+    """As in a `provision` that changes their file."""
+    for each in node.world.nodes:
+        stop_guard(each)
+        each.guard.restart_s = node.world.random.choice((0.3, 1, 3))
 
 
 def hang_guard(node):
@@ -326,6 +351,8 @@ WEIGHTS = {
             kill_guard,
             restart_guard,
             hang_guard,
+            stop_guard,
+            restart_all_guards,
         ),
         2,
     ),

@@ -34,6 +34,8 @@ class Node:
         hindered_s: the last time at which its Redis or its guard did not run at full speed.
         cut_s: when it last lost a link.
         firewall_resets: how often its firewall has forgotten all open connections.
+        synced_s: when its Redis last synced a write at once.
+        has_stopped_guard: its last guard has ended by itself, after SIGTERM.
         noted: the writes whose loss its guard has to notice.
     """
 
@@ -46,6 +48,7 @@ class Node:
         self.cut_s = self.firewall_resets = 0
         self.file, self.files, self.saved = File(), {}, None
         self.kept_files, self.files_age_s, self.sync_s = KeptFiles(self), 0, 0
+        self.synced_s, self.has_stopped_guard = 0, False
         self.noted, self.watched = 0, deque()
         self.lock_owner, self.lock_signal = None, Signal()
         self.redis = self.sentinel = self.guard = self.handover = SimpleNamespace(is_alive=False)
@@ -102,11 +105,18 @@ class Node:
             may_be_plain=True,
             state=None,
             hands_over=world.setup.hands_over,
+            appendfsync="replicas" if world.setup.syncs_replicas else "",
         )
 
 
 def _guard(program):
-    main.run(program.node.config, program, lambda: False)
+    node = program.node
+    node.has_stopped_guard = False
+    main.run(node.config, program, lambda: program.must_end)
+    node.has_stopped_guard = True
+    program.clock.after(0, program.kill)
+    if program.restart_s:
+        program.clock.after(program.restart_s, node.start_guard)
 
 
 def _hand_over(program):
@@ -128,6 +138,8 @@ class Program(Process):
         self.voters = set()
         """The Sentinels that have voted for it in its last election."""
         self.elected_s = 0
+        self.must_end, self.restart_s = False, 0
+        """It has got SIGTERM, and the next guard starts so long after its end."""
 
     def start(self, work):
         self.start_thread(partial(work, self))

@@ -215,5 +215,6 @@ def play_random(seed):
     """Draw a sequence and play it."""
     random = Random(seed)
     network = Random(f"network {seed}")
-    run = Run(replace(draw_setup(random), round_trip_s=network.choice(ROUND_TRIPS_S)))
+    setup = replace(draw_setup(random), round_trip_s=network.choice(ROUND_TRIPS_S))
+    run = Run(replace(setup, syncs_replicas=not setup.syncs_always and network.random() < 0.6))
     return run.play(draw_steps(run.world, random, draw_weights(random)))

@@ -26,6 +26,7 @@ class Setup:
         excluded: the node with `priority = 0`.
         upgraded: the node with a newer version of Redis.
         syncs_always: `appendfsync always`.
+        syncs_replicas: the guards set `appendfsync` by role.
         sentinels: `refuse` the votes of guards, or `ignore` their announcements.
         timing: the seed of all delays.
         witnesses: how many more Sentinels it has than it needs.
@@ -42,6 +43,7 @@ class Setup:
     excluded: str = ""
     upgraded: str = ""
     syncs_always: bool = False
+    syncs_replicas: bool = False
     sentinels: str = ""
     timing: int = 0
     witnesses: int = 0
@@ -248,7 +250,7 @@ class World:
         replica.node.watched.clear()
         if replica.node.answers_since_s < master.promoted_s - 1:
             self.overlooked |= replica.data.writes & ~master.data.writes & ~master.lost_before
-        if self.is_without_guard(replica.node):
+        if self.is_without_guard(replica.node) and not replica.node.has_stopped_guard:
             self.excused["released"] |= replica.data.writes & ~master.data.writes
 
     def record_promotion(self, redis, program):

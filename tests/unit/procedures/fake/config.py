@@ -37,6 +37,7 @@ DEFAULTS = {
     "repl-diskless-sync-delay": "5",
     "replica-announce-ip": "",
     "replica-priority": "100",
+    "replica-serve-stale-data": "yes",
     "replicaof": "",
     "requirepass": "",
     "save": "3600 1 300 100 60 10000",

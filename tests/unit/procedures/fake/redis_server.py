@@ -12,6 +12,9 @@ HIDDEN = ("key-load-delay", "loading-process-events-interval-bytes")
 NO_HISTORY = "0" * 40
 WRITE_BYTES = 50
 ONLY_KILL = "You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+SERVE_STALE = "replica-serve-stale-data"
+NEEDS_LINK = ("PING", "EXISTS", "BGSAVE", "BGREWRITEAOF", "SYNC")
+"""Without that setting, a replica refuses these commands while its link is down."""
 
 
 class Redis(Server):
@@ -116,6 +119,9 @@ class Redis(Server):
     def execute(self, client, words):
         if self.script and words[0] not in ("AUTH", "SCRIPT"):
             raise Refused(f"BUSY Redis is busy running a script. {ONLY_KILL}")
+        is_stale = self.follows and not self.is_linked
+        if is_stale and words[0] in NEEDS_LINK and self.settings[SERVE_STALE] == "no":
+            raise Refused(f"MASTERDOWN Link with MASTER is down and {SERVE_STALE} is set to 'no'.")
         if client.queued is None or words in (["EXEC"], ["DISCARD"]):
             return super().execute(client, words)
         if words[0] == "DEL":  # a server checks a write when it queues it
