@@ -125,7 +125,8 @@ class Redis:
     min_replicas_to_write: Annotated[
         Natural, Setting("min-replicas-to-write", asks_when_lowered=True)
     ] = 1
-    """The master accepts writes only if at least this many replicas are connected."""
+    """The master accepts writes only if at least this many replicas are connected. The default is
+    half the number of Redis nodes, rounded down."""
     # The schema shows the value of a new set, which `Inventory.with_default_lag` fills in.
     min_replicas_max_lag: Annotated[
         int,

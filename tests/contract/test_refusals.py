@@ -25,7 +25,7 @@ INVENTORIES = {
     "duplicate address": ("host = 12", "host = 11", "nodes.host: `11` is used 2 times"),
     "priority too high": ("priority = 75", "priority = 7500", "nodes[1].priority: "),
     "priority as text": ("priority = 75", 'priority = "high"', "nodes[1].priority: "),
-    "quorum too high": ("quorum = 2", "quorum = 4", "sentinel.quorum: at most 3"),
+    "quorum too high": ("[sentinel]", "[sentinel]\nquorum = 4", "sentinel.quorum: at most 3"),
     "port out of range": ("port = 6379", "port = 70000", "redis.port: "),
     "duplicate port": (
         "sentinels = [26379]",
@@ -45,7 +45,7 @@ INVENTORIES = {
     "unknown role": ('"proxy", "web"]', '"proxy", "wep"]', "nodes[3].roles[1]: "),
     "missing host": ("host = 12\n", "", "nodes[1].host: is required"),
     "network is not loopback": ("127.0.0.0/24", "10.0.0.0/24", "local.network: "),
-    "too many replicas": ("min_replicas_to_write = 1", "min_replicas_to_write = 3", "at most 2"),
+    "too many replicas": ("[redis]", "[redis]\nmin_replicas_to_write = 3", "at most 2"),
     "invalid TOML": ("[redis]", "[redis", "not valid TOML"),
 }
 
