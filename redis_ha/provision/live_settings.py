@@ -13,6 +13,7 @@ import redis
 
 from redis_ha.cluster.changing import data_files, persist
 from redis_ha.cluster.changing.data_files import APPEND_ONLY
+from redis_ha.cluster.judging.health import denials
 from redis_ha.cluster.reading import acl, config_file
 from redis_ha.cluster.reading.client import redis_client, send, sentinel_connection
 from redis_ha.cluster.reading.config_file import Key, SettingDiff
@@ -83,7 +84,9 @@ def restore_default_user(
     names = {
         server.name
         for server in snapshot.nodes
-        if any(denial.user == DEFAULT and not denial.is_unknown for denial in server.denials)
+        if any(
+            denial.user == DEFAULT and not denial.is_unknown for denial in denials(server, snapshot)
+        )
     }
 
     def restore(node: Node) -> None:

@@ -107,7 +107,9 @@ def warnings(snapshot: Snapshot) -> Iterator[Diagnosis]:
         for name, (problem, fix) in INFO_FAILURES.items():
             if node.info.get(name, 0) not in (0, "ok"):
                 yield _about(node, Kind.SERVER_ERROR, problem, fix)
-        if renamed := [denial for denial in node.denials if denial not in denials(node, snapshot)]:
+        if renamed := [
+            one for one in _needed(node, snapshot) if one not in denials(node, snapshot)
+        ]:
             fix = "check that each sentinel.conf has `sentinel rename-command` for it"
             yield _about(
                 node, Kind.RENAMED_COMMAND, f"has renamed or disabled {_commands(renamed)}", fix
@@ -162,7 +164,13 @@ def denials(node: RedisState, snapshot: Snapshot) -> list[MissingPermission]:
 
     Existing Sentinels may be configured with a renamed command's new name, but no reply shows that.
     """
-    return [denial for denial in node.denials if snapshot.is_managed or not denial.is_unknown]
+    return [one for one in _needed(node, snapshot) if snapshot.is_managed or not one.is_unknown]
+
+
+def _needed(node: RedisState, snapshot: Snapshot) -> list[MissingPermission]:
+    """Return the denied commands that these Sentinels send."""
+    aborts = any(str(sentinel.server_version) == "Valkey 9.0.0" for sentinel in snapshot.sentinels)
+    return [denial for denial in node.denials if aborts or denial.rule != acl.ABORT]
 
 
 def _missing_rights(node: RedisState, missing: list[MissingPermission]) -> Iterator[Diagnosis]:
@@ -212,8 +220,8 @@ def _lost_redis(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         return _about(sentinel, Kind.PROTECTED, problem, "set a password to allow them")
     no_login = "cannot log in to {}: its `auth-pass` is rejected"
     no_route = (
-        "cannot use {}, which is up: the network between them is cut, or a command that it needs "
-        "is denied"
+        "cannot use {}, which is up: the network between them is cut, one of them is slow, or a "
+        "command that it needs is denied"
     )
     return _lost_connection(sentinel, lost, no_login, no_route)
 
@@ -238,9 +246,14 @@ def _lost_peers(sentinel: SentinelState, snapshot: Snapshot) -> Diagnosis | None
         if not (entry.is_usable or peer.error or peer.name in duplicates)
     ]
     no_login = "cannot log in to Sentinels {}: its `sentinel-pass` is wrong"
-    no_route = "cannot reach Sentinels {}, which are up: the network between them is cut"
+    no_route = (
+        "cannot reach Sentinels {}, which are up: the network between them is cut, or a Sentinel "
+        "is slow"
+    )
     if any(acl.is_open(peer.users) for peer, _ in lost):
         no_route += ", or they are in protected mode"
+    elif lost and not (snapshot.is_managed or sentinel.running.get("sentinel-pass")):
+        no_route += ", or they need a password, and it has no `sentinel-pass`"
     return _lost_connection(sentinel, lost, no_login, no_route)
 
 

@@ -141,6 +141,8 @@ def user_rights(rules: Rules) -> Rules:
 HELLO = "__sentinel__:hello"
 """The channel on which Sentinels discover each other."""
 
+ABORT = "+failover"
+"""Only the Sentinel of Valkey 9.0.0 needs this permission."""
 NEEDED = {
     "+ping": "PING",
     "+info": "INFO",
@@ -149,6 +151,7 @@ NEEDED = {
     "+config|rewrite": "CONFIG REWRITE",
     "+client|kill": "CLIENT KILL TYPE normal",
     "+exec": "EXEC",
+    ABORT: "FAILOVER ABORT",
     "+publish": f"PUBLISH {HELLO} 1",
     "+client|setname": "CLIENT SETNAME 1",
 }

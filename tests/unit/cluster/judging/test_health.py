@@ -8,12 +8,14 @@ from redis_ha.cluster.judging import health
 from redis_ha.cluster.state import (
     IN_SYNC_BYTES,
     KnownServer,
+    MissingPermission,
     RedisState,
     SentinelState,
     Snapshot,
     UnexpectedServer,
 )
 from redis_ha.errors import Diagnosis
+from redis_ha.version import Version
 from tests.unit import builders
 from tests.unit.builders import after_failover, kinds, redis_view, sentinel_view, snapshot
 
@@ -228,3 +230,15 @@ def test_held_master_that_answers_pings_is_no_network_problem(unheard_s, is_cut)
     held = redis_view("redis1", follows=None, link="down")
     state = snapshot([held, TWO, THREE], [replace(S1, master_seen=seen), S2, S3])
     assert (("network", "redis1") in kinds(health.failures(state))) is is_cut
+
+
+@pytest.mark.parametrize(("number", "count"), [("9.0.0", 1), ("9.0.1", 0)])
+def test_only_one_sentinel_release_needs_the_right_to_abort(number: str, count: int) -> None:
+    denial = MissingPermission("watcher", "FAILOVER ABORT", "+failover")
+    state = replace(
+        snapshot(),
+        nodes=(MASTER, TWO, replace(THREE, denials=(denial,))),
+        sentinels=(replace(S1, server_version=Version("Valkey", number)), S2, S3),
+    )
+    fixes = [finding.fix for finding in (*health.diagnose(state), *health.warnings(state))]
+    assert fixes == ["run `ACL SETUSER watcher +failover` on it"] * count
