@@ -45,10 +45,21 @@ def rotate(
     with environment.changing(), output.Steps() as steps:
         result = run(environment, only, steps.add, progress)
     credentials.report_outdated(environment, note)
-    _show_rotation(result)
+    is_for_sites = result.waiting == {"app": [rotation.APPLICATIONS]}
+    _show_rotation(result, rotation.without_installed_login(environment) if is_for_sites else None)
 
 
-def _show_rotation(result: Rotation) -> None:
+def _hand_out(others: list[str] | None) -> str:
+    """Return who still needs the new passwords. `others` lacks the sites, which have them."""
+    source = f"the new ones from `{CMD} connect env`"
+    if others is None:
+        return f"give the clients {source}"
+    if others:
+        return f"the sites have the new ones; give the clients on {', '.join(others)} {source}"
+    return "the sites have the new ones, and no other machine is connected; check the sites"
+
+
+def _show_rotation(result: Rotation, others: list[str] | None = None) -> None:
     """Print which passwords were created and removed, and the next step.
 
     Raises:
@@ -60,7 +71,7 @@ def _show_rotation(result: Rotation) -> None:
         clients = "; ".join(f"{user}: {', '.join(at)}" for user, at in result.waiting.items())
         raise CheckFailed(
             f"clients may still use old passwords ({clients}), so these stay valid",
-            fix=f"give the clients the new ones from `{CMD} connect env`, then run `{CMD} "
+            fix=f"{_hand_out(others)}, then run `{CMD} "
             "secrets.rotate` again to remove the old ones. That run causes one failed request for "
             "each client that still uses an old one. Add --finish if these clients are idle or "
             "send a wrong password",

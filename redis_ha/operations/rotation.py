@@ -52,7 +52,7 @@ from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import application_servers, apply, checks, plan
-from redis_ha.provision.access.clients import proxy_sockets
+from redis_ha.provision.access.clients import other_clients, proxy_sockets
 from redis_ha.provision.access.logins import rotating_users, secrets_of, user_names
 from redis_ha.provision.access.users import SAVE, Commands, renew_links
 from redis_ha.provision.scripts import OnStep
@@ -128,6 +128,20 @@ def revoke(environment: Environment, only: str, on_step: OnStep, log: Log) -> Ro
     if _started(environment, only):  # either of the two passwords may have leaked
         _rotate(environment, only, on_step, log, finish=True)
     return _rotate(environment, only, on_step, log, finish=True)
+
+
+def without_installed_login(environment: Environment) -> list[str] | None:
+    """Return the clients whose password `up` does not install; None if it installs none."""
+    sites = {
+        node.address
+        for node in environment.nodes.values()
+        if any(role.serves_applications for role in roles.of(node.spec))
+    }
+    if not sites:
+        return None
+    proxies = {node.address for node in environment.nodes_with(roles.PROXY)}
+    connected = other_clients(environment, query.read_snapshot(environment))
+    return sorted({*proxies, *connected} - sites)
 
 
 def _started(environment: Environment, only: str) -> list[str]:

@@ -1,5 +1,7 @@
 """New passwords: which ones the servers accept, during a rotation and after it."""
 
+from dataclasses import replace
+
 import pytest
 
 from redis_ha.cli import secrets as task
@@ -242,6 +244,18 @@ def test_revoking_the_only_password_in_the_middle_of_a_rotation(empty, on_machin
     leaked = fake.environment.secrets.redis
     rotation.revoke(fake.environment, "", fake.on_step, fake.log)
     assert (accepted(fake, leaked, "default"), fake.problems()) == ({False}, [])
+
+
+@pytest.mark.parametrize(("roles", "count"), [(("site",), 0), (("proxy",), 1)])
+def test_advice_names_only_the_clients_without_an_installed_login(fake, roles, count):
+    assert rotation.without_installed_login(fake.environment) is None
+    nodes = fake.topology.nodes
+    web1 = replace(nodes[0], name="web1", host=21, roles=("site",), sentinels=())
+    app1 = replace(web1, name="app1", host=22, roles=roles)
+    fake.topology = replace(fake.topology, nodes=(*nodes, web1, app1))
+    others = rotation.without_installed_login(fake.environment)
+    assert others == [fake.environment.node("app1").address] * count
+    assert task._hand_out(others).count("connect env") == count
 
 
 def test_output_says_what_was_created_and_removed_and_what_comes_next(on_machines, fake, capsys):
