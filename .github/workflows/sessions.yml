@@ -44,7 +44,7 @@ jobs:
         env:
           SOURCES: ${{ hashFiles('.ci/**', 'provision/common/**', 'docker/node/rootfs/**') }}
       - id: cache
-        uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        uses: actions/cache@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
         with:
           key: ${{ steps.image.outputs.key }}
           path: ${{ env.IMAGE_FILE }}
@@ -71,7 +71,7 @@ jobs:
       - name: free disk space, as a runner promises only 14 GB
         if: runner.environment == 'github-hosted' && !env.ACT # never on a machine of your own
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
-      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      - uses: actions/cache/restore@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
         with:
           key: ${{ needs.list.outputs.image }}
           path: ${{ env.IMAGE_FILE }}

@@ -55,11 +55,13 @@ build() {
 	local pip=("$2/bin/python" -I -m pip install --quiet --disable-pip-version-check --no-cache-dir --no-deps)
 	local sources=() output
 	[ -z "$PACKAGE_FOLDER" ] || sources=(--no-index --find-links "$PACKAGE_FOLDER")
+	echo "note installing the monitor's libraries with pip; this can take two minutes"
 	quietly "$1" -I -m venv --clear "$2"
 	if ! output=$("${pip[@]}" "${sources[@]}" --only-binary=:all: --require-hashes -r "$PAYLOAD/requirements.txt" 2>&1 </dev/null); then
 		die "pip cannot install the monitor's libraries ($(grep '^ERROR' <<<"$output" | tail -n 1));" \
 			"without a package index, put them into \`hosts.packages\` (docs/reference/monitor-node.md)"
 	fi
+	echo "note installing and testing the monitor"
 	quietly "${pip[@]}" --no-index "$PAYLOAD"/*.whl
 	quietly as_monitor "$2/bin/python" -I -c 'import redis_ha.backup.rdb, redis_ha.monitor.exporter, redis_ha.monitor.notifier'
 	quietly as_monitor "$2/bin/redis-ha" help monitor
@@ -113,6 +115,7 @@ needs_backup() {
 # take_backup - a failure must not end a rotation or a change of TLS. The monitor reports it too.
 take_backup() {
 	[ -z "$CHECK" ] && needs_backup || return 0
+	echo "note taking a backup"
 	if systemctl start "$BACKUP.service" 2>/dev/null; then
 		report backup changed
 	else

@@ -94,7 +94,9 @@ replace() (
 	enter "$staging"
 	[[ -O . && $(stat -c %a .) == *700 && -z $(ls -A) ]] || die "$PWD is not private: choose a folder on a local disk"
 	trap 'rm -f new; rmdir "../$staging"' EXIT
-	writing "$FOLDER/$1" install -m "$MODE" -g "$GID" "$FROM/$1" new
+	writing "$FOLDER/$1" install -m "$MODE" "$FROM/$1" new
+	# The `install` of Ubuntu 26.04 refuses a number that no group has
+	writing "$FOLDER/$1" chgrp "$GID" new
 	writing "$FOLDER/$1" sync new "$ROOT$WRITTEN"
 	writing "$FOLDER/$1" mv -fT new "../$1"
 )
