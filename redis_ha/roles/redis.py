@@ -389,6 +389,14 @@ def _announcement_contradictions(settings: Redis) -> Iterator[Contradiction]:
             yield Contradiction(f"redis.directives.{name}", reason)
 
 
+def _compression_contradictions(settings: Redis) -> Iterator[Contradiction]:
+    """Reject the values with which Valkey 9.2 compresses a whole snapshot."""
+    value = _as_text(settings.directives.get("rdbcompression", "")).lower().strip("\"'")
+    if value in ("lz4", "zstd"):
+        reason = f"backups and restores cannot read snapshots in {value}; remove it"
+        yield Contradiction("redis.directives.rdbcompression", reason)
+
+
 def _backlog_contradictions(settings: Redis) -> Iterator[Contradiction]:
     key = f"redis.directives.{BACKLOG_SIZE}"
     if BACKLOG_SIZE in settings.directives and settings.chosen_backlog < SMALLEST_BACKLOG:
@@ -408,6 +416,7 @@ def contradictions(topology: Any) -> Iterator[Contradiction]:
     if is_own(topology):
         yield from _backlog_contradictions(settings)
     yield from _announcement_contradictions(settings)
+    yield from _compression_contradictions(settings)
     if is_adopted(topology) and settings.appendfsync and "appendfsync" in settings.directives:
         yield Contradiction("redis.directives.appendfsync", "is set by redis.appendfsync")
     if is_adopted(topology) and settings.product:

@@ -95,6 +95,13 @@ def test_replicas_must_announce_themselves(
         planned(tmp_path, "redis", {name: harmful})
 
 
+@pytest.mark.parametrize("value", ["lz4", "ZSTD"])
+def test_snapshots_must_stay_readable(value: str, tmp_path: Path) -> None:
+    planned(tmp_path, "redis", {"rdbcompression": False})
+    with pytest.raises(InventoryError, match="rdbcompression: backups and restores cannot read"):
+        planned(tmp_path, "redis", {"rdbcompression": value})
+
+
 @pytest.mark.parametrize(
     ("directives", "why"),
     [
