@@ -51,6 +51,7 @@ def diagnose(snapshot: Snapshot) -> list[Diagnosis]:
     return [
         *(Diagnosis(text, kind=Kind.VERSION) for text in version.too_old(snapshot.versions)),
         *failures(snapshot),
+        *_other_settings(snapshot, is_low_quorum=True),
         *_hidden_problems(snapshot),
         *peers.peer_problems(snapshot),
     ]
@@ -145,9 +146,20 @@ def _wrong_sentinels(snapshot: Snapshot) -> Iterator[Diagnosis]:
             "`sentinel known-sentinel` from its sentinel.conf, and start it again",
             kind=Kind.SAME_MYID,
         )
+    yield from _other_settings(snapshot, is_low_quorum=False)
+
+
+def _other_settings(snapshot: Snapshot, *, is_low_quorum: bool) -> Iterator[Diagnosis]:
+    """Yield the settings of Sentinels that differ from the inventory.
+
+    Args:
+        is_low_quorum: only a lower quorum, or only the rest. A set that has grown still works with
+            its former quorum, so no command waits for that.
+    """
     for sentinel in snapshot.sentinels:
         for name, value in sentinel.settings.items():
-            if value != (expected := snapshot.watched.get(name, value)):
+            expected = snapshot.watched.get(name, value)
+            if value != expected and is_low_quorum == (name == "quorum" and value < expected):
                 problem = f"runs with {name} {value}, but the inventory has {expected}"
                 yield _about(sentinel, Kind.SENTINEL_SETTING, problem, PROVISION)
 

@@ -85,12 +85,14 @@ def test_weaker_durability_is_not_healthy_and_blocks_nothing(team, setting):
     assert findings(anna) == []
 
 
-@pytest.mark.parametrize(("task", "options"), [("restart", {"rolling": True}), ("up", {})])
+@pytest.mark.parametrize(
+    ("task", "options"), [("switchover", {}), ("restart", {"rolling": True}), ("up", {})]
+)
 def test_five_nodes_with_the_former_limits_are_not_healthy_and_block_nothing(team, task, options):
     anna = team[0].edit((1, 2, 3, 4, 5))
     anna.up()
     anna.fake.topology = anna.edit(quorum=3, min_replicas_to_write=2).topology
-    assert "weak_durability" in findings(anna)
+    assert {"weak_durability", "sentinel_setting"} <= {*findings(anna)}
     anna.fake.run(task, **options)
     assert anna.fake.keys() == [KEYS] * 5
 
