@@ -48,6 +48,9 @@ KEY_PATTERNS = (
     KeyPattern("TYPO3 sessions", FRONTEND, r"(.*?)typo3_ses_FE_", SESSIONS),
     KeyPattern("locks", "php-redis", r"()PHPREDIS_SESSION:.*_LOCK$", LOCKS),
     KeyPattern("PHP sessions", "php-redis", r"()PHPREDIS_SESSION:", SESSIONS),
+    KeyPattern(
+        "PHP sessions", "expiry", rf"({USER_PREFIX})?session-lock:<expiry>$", LOCKS, is_index=True
+    ),
     KeyPattern("locks", "redis-ha", rf"({USER_PREFIX})?session-lock:", LOCKS),
     KeyPattern("PHP sessions", "redis-ha", r"()session:", SESSIONS),
     KeyPattern("PHP sessions", "redis-ha", rf"({USER_PREFIX})session:[\w,-]{{22,}}$", SESSIONS),

@@ -47,7 +47,7 @@ def run_in_parallel(
             pool.submit(random.choice(sites).get, "steps", cookie, do=steps)
             for steps in random.choices(WAITING, k=random.randint(1, 3))
         ]
-        wait_for_clients(pair.master, "get", "exists", number=1 + len(others))
+        wait_for_clients(pair.master, "eval", "time", number=1 + len(others))
         order = random.sample([finish, *gated], k=1 + len(gated))
         ends = {end: pool.submit(end) for end in order}
         return ends.pop(finish).result(), [other.result() for other in (*others, *ends.values())]
@@ -82,7 +82,7 @@ def test_a_request_whose_session_has_ended_saves_only_under_a_new_id(
         running_request(site, cookie, "steps", do="start,gate,log_out") as finish,
     ):
         request = pool.submit(site.get, "steps", cookie, do=steps)
-        wait_for_clients(pair.master, "get", "exists", number=2)
+        wait_for_clients(pair.master, "eval", "time", number=2)
         finish()
     response = request.result()
     assert json.loads(response.body) == session

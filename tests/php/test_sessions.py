@@ -23,6 +23,7 @@ from tests.php.visits import (
     full,
     is_unavailable,
     isolated,
+    left_ms,
     running_request,
     stopped,
     visitor,
@@ -47,7 +48,7 @@ def test_keys_are_those_of_the_documentation(site: Site, pair: Pair) -> None:
     cookie = visitor(site)
     with pair.master.client as client:
         assert client.get(f"session:{cookie}") == b"count|i:1;"
-        assert LIFETIME_MS * 0.9 < client.pttl(f"session:{cookie}") <= LIFETIME_MS
+        assert LIFETIME_MS * 0.9 < left_ms(client, cookie) <= LIFETIME_MS
         assert not client.exists(f"session-lock:{cookie}")
     assert [count(site.get("counter", cookie)) for _ in range(3)] == [2, 3, 4]
 
@@ -155,7 +156,9 @@ def test_lock_of_another_host_or_container_stays(site: Site, pair: Pair, part: s
 
 
 def locks(client: redis.Redis) -> list[bytes]:
-    return [key for key in client.scan_iter("session-lock:*") if b":saved:" not in key]
+    return [
+        key for key in client.scan_iter("session-lock:*") if not re.search(b":saved:|<expiry>", key)
+    ]
 
 
 def is_locked(pair: Pair, cookie: str) -> bool:
@@ -225,7 +228,7 @@ def test_unchanged_session_is_extended_but_not_written(site: Site, pair: Pair) -
             client.set(f"session:{cookie}", "count|i:7;")
             assert finish().status == 200
         assert client.get(f"session:{cookie}") == b"count|i:7;"
-        assert client.pttl(f"session:{cookie}") > LIFETIME_MS * 0.9
+        assert left_ms(client, cookie) > LIFETIME_MS * 0.9
         assert not client.exists(f"session-lock:{cookie}")
 
 
@@ -308,7 +311,7 @@ def test_session_that_is_only_read_is_extended(site: Site, pair: Pair, action: s
     with pair.master.client as client:
         client.pexpire(f"session:{cookie}", LIFETIME_MS // 2)
         assert site.get("counter", cookie, do=action).status == 200
-        assert client.pttl(f"session:{cookie}") > LIFETIME_MS * 0.9
+        assert left_ms(client, cookie) > LIFETIME_MS * 0.9
 
 
 def test_session_reset_reads_with_the_same_lock(site: Site) -> None:
@@ -448,7 +451,7 @@ def test_long_lifetimes_are_kept(site: Site, pair: Pair, setting: str, lifetime_
     for action in ("", "unchanged", "read_and_close"):
         assert site.get("counter", cookie, do=action, gc_maxlifetime=setting).status == 200
         with pair.master.client as client:
-            assert client.ttl(f"session:{cookie}") == pytest.approx(lifetime_s, abs=TIMEOUT_S)
+            assert left_ms(client, cookie) / 1000 == pytest.approx(lifetime_s, abs=TIMEOUT_S)
         assert not is_locked(pair, cookie)
 
 

@@ -82,7 +82,7 @@ def test_busy_replicas_repeat_only_the_wait(site: Site, pair: Pair) -> None:
         )
         assert not response.done()
     assert count(response.result()) == 2
-    assert calls(pair.master, "eval") == scripts + 1
+    assert calls(pair.master, "eval") == scripts + 2  # the lock and the write
 
 
 def test_a_new_connection_does_not_confirm_the_write_of_the_old_one(site: Site, pair: Pair) -> None:

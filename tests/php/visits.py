@@ -6,6 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from secrets import token_hex
 
+import redis
+
 from redis_ha.wait import wait_until
 from tests import bare_server
 from tests.php.fastcgi import Response
@@ -13,6 +15,7 @@ from tests.php.servers import TIMEOUT_S, Server, Site
 
 SHORT_DEADLINE_S = 1.0
 """The handler's deadline in tests whose outage never ends by itself."""
+INDEX = "session-lock:<expiry>"
 
 
 def count(response: Response) -> int:
@@ -27,6 +30,13 @@ def visitor(site: Site) -> str:
     cookie = response.cookie()
     assert cookie
     return cookie
+
+
+def left_ms(client: redis.Redis, cookie: str) -> float:
+    """Return the time until a session that the handler has used last expires."""
+    assert client.pttl(f"session:{cookie}") == -1
+    seconds, microseconds = client.time()
+    return client.zscore(INDEX, f"session:{cookie}") - 1000 * seconds - microseconds // 1000
 
 
 def is_unavailable(response: Response) -> bool:

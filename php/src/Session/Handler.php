@@ -147,7 +147,7 @@ final class Handler implements SessionHandlerInterface, SessionIdInterface, Sess
 
     public function gc(int $max_lifetime): int
     {
-        return 0; // Redis expires the keys
+        return 0; // each request deletes expired sessions
     }
 
     public function __debugInfo(): array

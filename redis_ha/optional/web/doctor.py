@@ -75,7 +75,8 @@ def lifetimes(settings: Settings) -> Iterator[Finding]:
     policies = {redis.policy for redis in settings.redis}
     if not topology.nodes_with(NAME) or VOLATILE_TTL not in policies:
         return
-    if web.session_lifetime_s > web.cache_lifetime_s:
+    has_ttl = web.sessions == "php-redis"  # our own handler gives Redis nothing to evict
+    if not has_ttl or web.session_lifetime_s > web.cache_lifetime_s:
         return
     yield Finding(
         "web.session_lifetime_s",

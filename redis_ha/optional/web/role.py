@@ -56,8 +56,8 @@ class Web:
     session_lifetime_s: Annotated[int, Field(ge=60, le=365 * 86400)] = 172_800
     """Unused sessions expire after this time, in seconds."""
     cache_lifetime_s: Annotated[int, Field(ge=1, le=10 * 365 * 86400)] = 86400
-    """The longest lifetime of the site's cache entries, in seconds. Only `doctor` uses it: sessions
-    should live longer."""
+    """The longest lifetime of the site's cache entries, in seconds. Only `doctor` uses it: the
+    sessions of `php-redis` should live longer."""
     session_lock_s: Annotated[int, Field(ge=1, le=3600)] = 30
     """A session lock expires after this time, in seconds. If a request takes longer, another one
     can change the same session."""

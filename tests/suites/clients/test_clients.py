@@ -142,7 +142,7 @@ def test_a_session_lock_with_two_holders_is_detected(
         def delete_locks() -> int:
             """Delete all locks, in APCu and in Redis; return how many had two holders."""
             visitors.load(url, "forget.php")
-            for key in client.scan_iter(match="session-lock:*"):
+            for key in client.scan_iter(match="session-lock:[^<]*"):
                 client.unlink(key)
             return read_locks().doubled
 

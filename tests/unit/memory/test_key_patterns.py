@@ -28,6 +28,7 @@ SHA1 = "0123456789abcdef0123456789abcdef01234567"
         ("PHPREDIS_SESSION:abc_LOCK", "locks", "php-redis", "locks"),
         ("session:abc", "PHP sessions", "redis-ha", "sessions"),
         ("session-lock:abc", "locks", "redis-ha", "locks"),
+        ("shop:session-lock:<expiry>", "PHP sessions", "expiry", "locks"),
         (f"shop:etc-site:session:{'k' * 26}", "PHP sessions", "redis-ha", "sessions"),
         (f"{SHA1}:lock:mutex:pagesection", "locks", "distributed-locks", "locks"),
         ("redis-ha:drill:1:2", "redis-ha", "writes of drills", "own"),

@@ -22,6 +22,7 @@ from tests.unit.builders import changed
 
 DEFAULT, TWO = inventory.load("default"), inventory.load("two-nodes")
 RISKY = Severity.RISKY
+EVICTING = Redis(maxmemory_policy="volatile-ttl")
 
 
 def read(topology: Inventory) -> Settings:
@@ -81,12 +82,12 @@ REPORTED: dict[str, tuple[Any, Settings, list[tuple[str, Severity, str]]]] = {
     ),
     "sessions expire before caches": (
         web_doctor.lifetimes,
-        settings(Web(session_lifetime_s=3600)),
+        settings(Web(sessions="php-redis", session_lifetime_s=3600), EVICTING),
         [("web.session_lifetime_s", RISKY, "172800")],
     ),
     "sessions expire with caches": (
         web_doctor.lifetimes,
-        settings(Web(session_lifetime_s=86400)),
+        settings(Web(sessions="php-redis", session_lifetime_s=86400), EVICTING),
         [("web.session_lifetime_s", RISKY, "172800")],
     ),
     "site without security fixes": (
@@ -112,10 +113,20 @@ ACCEPTED: dict[str, tuple[Any, Settings]] = {
         settings(roles=("proxy", "web", "typo3")),
     ),
     "no site": (typo3_doctor.site_version, settings(Typo3(version="12.4"))),
-    "sessions expire after caches": (web_doctor.lifetimes, settings(Web(session_lifetime_s=86401))),
+    "sessions expire after caches": (
+        web_doctor.lifetimes,
+        settings(Web(sessions="php-redis", session_lifetime_s=86401), EVICTING),
+    ),
+    "our sessions are not evicted": (
+        web_doctor.lifetimes,
+        settings(Web(session_lifetime_s=60), EVICTING),
+    ),
     "policy does not depend on lifetimes": (
         web_doctor.lifetimes,
-        settings(Web(session_lifetime_s=3600), Redis(maxmemory_policy="volatile-lru")),
+        settings(
+            Web(sessions="php-redis", session_lifetime_s=3600),
+            Redis(maxmemory_policy="volatile-lru"),
+        ),
     ),
     "slower recovery within the hold time": (doctor.hold_time, read(slow(DEFAULT, 10_000))),
     "few Sentinels without a proxy": (doctor.sentinel_majority, read(with_roles(TWO, ("web",)))),
