@@ -16,7 +16,7 @@ from redis_ha.provision.scripts import OnStep
 
 SESSIONS = (
     "sessions that were ended since then come back, also after a logout; "
-    "to end them, see docs/backup.md#sessions-and-caches-come-back"
+    "for `--end-sessions` of `restore`, see docs/backup.md#sessions-and-caches-come-back"
 )
 
 

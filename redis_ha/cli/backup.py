@@ -19,14 +19,14 @@ from redis_ha.cli.permission import (
     restore_confirmation,
 )
 from redis_ha.cli.task import TaskGroup, environment_task, server_task
-from redis_ha.errors import RedisHaError
+from redis_ha.errors import CheckFailed, RedisHaError
 from redis_ha.places import CMD
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from redis_ha.backup.history import Chain, Deletion
-    from redis_ha.backup.plan import Plan
+    from redis_ha.backup.plan import Done, Plan
     from redis_ha.backup.request import RestoreRequest
     from redis_ha.nodes.environment import Environment
     from redis_ha.provision.plan import Confirm
@@ -39,6 +39,7 @@ KEY_OPTIONS = {
         "a command that prints this key", default="none", value="COMMAND", excludes=("--key",)
     ),
 }
+END_SESSIONS = "ending the sessions of our PHP handler and of TYPO3 logs out all users"
 DELETION_COLUMNS = ("=id", "=time", "=ended", "command", ">database", ">keys", "prefix")
 PARTS_SHOWN = 3
 """`history` shows this many of the large commands of a run."""
@@ -99,6 +100,7 @@ def _check_form(values: Values) -> None:
             value="ID",
         ),
         **KEY_OPTIONS,
+        "end_sessions": "afterwards log out all users of our PHP handler and of TYPO3",
         "check": "load the data into a temporary server and show the steps, without changes",
         "yes": "do not ask for confirmation; on production servers it replaces `--confirm`",
         "confirm": CONFIRM,
@@ -115,6 +117,7 @@ def restore(
     without: str = "",
     key: str = "",
     key_command: str = "",
+    end_sessions: bool = False,
     check: bool = False,
     yes: bool = False,
     confirm: str = "",
@@ -124,11 +127,13 @@ def restore(
     Shows the plan and asks for confirmation, unless you pass --yes.
     On production servers it needs `restore` in `hosts.allow`, and --confirm or
     --yes. There it asks only if `NODE:latest` follows a sudden loss of keys.
+    Except for an undo, it also asks whether to end the restored sessions.
     The old data stay on the nodes, and are put back if the set fails to start.
     With --without no server stops: the deleted keys are merged back in.
     """
     from redis_ha.backup.request import RestoreRequest
     from redis_ha.encryption import Key
+    from redis_ha.provision.plan import never_confirm
 
     request = RestoreRequest(file, until, without, Key(key, key_command), output.confirm(yes=yes))
     if check:
@@ -141,7 +146,12 @@ def restore(
             environment, "restore", confirm
         )  # it raises an error that suggests the option
     else:
-        _restore(environment, request, restore_confirmation(environment, confirm, yes=yes))
+        agree = restore_confirmation(environment, confirm, yes=yes)
+        ends = output.confirm(yes=end_sessions, question="End them after the restore?")
+        is_silent = yes or without  # `--yes` and an undo log no one out by themselves
+        _restore(
+            environment, request, agree, ends if end_sessions or not is_silent else never_confirm
+        )
 
 
 @contextmanager
@@ -166,16 +176,33 @@ def _preview(environment: Environment, request: RestoreRequest) -> None:
         pass
 
 
-def _restore(environment: Environment, request: RestoreRequest, confirm: Confirm) -> None:
+def _restore(
+    environment: Environment, request: RestoreRequest, confirm: Confirm, ends_sessions: Confirm
+) -> None:
     with _shown_plan(environment, request, is_check=False) as plan:
         if not confirm(plan.question):
             raise RedisHaError("nothing was changed; add `--yes` to skip the confirmation")
+        is_ending = ends_sessions(END_SESSIONS)
         with output.Steps() as steps:
             done = plan.apply(steps.add, progress)
+        if is_ending:
+            done = replace(done, notes=[*done.notes, _end_sessions(environment, done)])
     verdict(done.verdict, good=True)
     for line in done.notes:
         say(line)
     status.show_cluster(done.snapshot)
+
+
+def _end_sessions(environment: Environment, done: Done) -> str:
+    from redis_ha.backup import sessions
+    from redis_ha.cluster.changing import wait
+
+    try:
+        master = done.snapshot.master or str(wait.wait_healthy(environment).master)
+        return f"sessions ended: {sessions.end(environment, environment.node(master)):,}"
+    except RedisHaError as error:
+        fix = "to end them, see docs/backup.md#sessions-and-caches-come-back"
+        raise CheckFailed(f"{done.verdict}, but sessions may remain: {error}", fix=fix) from None
 
 
 @environment_task(TaskGroup.RECOVER, help={"json": "print the periods and the deletions as JSON"})

@@ -40,7 +40,7 @@ IN_PLACE_HELP = "restart the master in place, without a switchover"
 YES_HELP = "do not ask for confirmation of changes that affect users, such as ended sessions"
 
 
-def confirm(*, yes: bool) -> Callable[[str], bool]:
+def confirm(*, yes: bool, question: str = "Continue?") -> Callable[[str], bool]:
     """Return a function that asks for confirmation.
 
     With `--yes` it returns True without asking. Without a terminal, or if the question cannot be
@@ -52,7 +52,8 @@ def confirm(*, yes: bool) -> Callable[[str], bool]:
             return yes
         separator = "\n" if "\n" in consequence else ". "
         with paused_progress():
-            is_shown = show_question(f"{with_manual_paths(consequence)}{separator}Continue? [y/N] ")
+            text = f"{with_manual_paths(consequence)}{separator}{question} [y/N] "
+            is_shown = show_question(text)
             return is_shown and sys.stdin.readline().strip().lower() in ("y", "yes")
 
     return ask

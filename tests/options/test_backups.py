@@ -45,6 +45,17 @@ def test_restore_replaces_the_keys_only_when_confirmed(inv, fake):
     assert fake.keys() == [SAVED] * 3
 
 
+@covers("restore --end-sessions")
+def test_restore_ends_sessions_only_on_request(inv, fake):
+    with_session = SAVED | {f"typo3_ses_BE_{'0' * 40}_id": "editor"}
+    Path("saved.rdb").write_bytes(rdb.dump(with_session))
+    assert "`--end-sessions`" in inv("restore saved.rdb --yes").err
+    assert fake.keys() == [with_session] * 3
+    assert "sessions ended: 1" in inv("restore saved.rdb --yes --end-sessions").out
+    fake.sleep(1)
+    assert fake.keys() == [SAVED] * 3
+
+
 @covers("restore --confirm")
 def test_restore_of_production_servers(inv, production):
     assert "add it to `allow`" in inv("restore saved.rdb --check").err

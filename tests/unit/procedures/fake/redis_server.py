@@ -196,6 +196,8 @@ class Redis(Server):
                 return ["master", self.offset, [[one.address, *place] for one in self.replicas]]
             case ["EXISTS", *names]:
                 return sum(name in self.keys for name in names)
+            case ["SCAN", "0", "MATCH", pattern, "COUNT", _]:
+                return ["0", fnmatch.filter(self.keys, pattern)]
             case ["WAIT", _, _]:
                 return len(self.replicas)
             case ["PUBSUB", "NUMSUB", channel]:
