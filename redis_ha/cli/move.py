@@ -115,7 +115,7 @@ def _next_steps(environment: Environment, source: Source, *, has_variable: bool)
     if has_variable:
         steps.append(f"Unset {VARIABLE}: other commands would use it as the set's password.")
     return [
-        *Comparison.read(environment.topology, source).eviction_warnings(),
+        *Comparison.read(environment.with_values_of_nodes().topology, source).eviction_warnings(),
         *switch.replica_warnings(environment, source.info()),
         "To finish the move:",
         *(f"{number}. {step}" for number, step in enumerate(steps, 1)),

@@ -116,7 +116,10 @@ class Access:
     key redis-ha creates a CA and the certificates."""
     default: bool = True
     """Whether clients may log in with a password alone. With users they have the rights of an
-    application."""
+    application, and `RESTORE`."""
+    restore: bool | None = Field(default=None, exclude=True)  # not stored: the users show it
+    """Whether `app` and the users of `[[access.users]]` may run `RESTORE`. Without this key they
+    may not in a new set, and an existing one is unchanged."""
 
     @property
     def applications(self) -> tuple[ApplicationUser, ...]:

@@ -68,8 +68,7 @@ def require_suitable(
             "`rediss://` needs a set with TLS",
             fix=f"set `access.tls = true`, use a plain port of the source, or {WITH_DUMP}",
         )
-    _require_permissions(source, "+info")
-    info = source.info("all")
+    info = read_info(source)
     _refuse(_kind_problems(info))
     _require_permissions(source, *PROBES)
     _refuse(_setting_problems(source, record))
@@ -77,6 +76,12 @@ def require_suitable(
         _require_loadable("this machine", local.find_server()[1], version.of_info(info))
     require_room(environment, {NAME: info}, may_evict=may_evict)
     return info
+
+
+def read_info(source: Source) -> Info:
+    """Return the source's INFO, or name the permission that is missing for it."""
+    _require_permissions(source, "+info")
+    return source.info("all")
 
 
 def _refuse(problems: Iterator[tuple[str, str]]) -> None:

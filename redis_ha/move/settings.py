@@ -98,7 +98,7 @@ class Comparison:
         value = self.old[name]
         if name == LIMIT and int(value):
             return str(max(int(value), ceil(data_bytes(self.info) / MIB) * MIB + 2 * BACKLOG))
-        return value.replace("-lrm", "-lru")  # the inventory has only the policies of Redis 7.0
+        return inventory_policy(value)
 
     def eviction_warnings(self) -> Iterator[str]:
         """Yield a warning if a full set would treat keys or writes worse than the source does."""
@@ -115,6 +115,11 @@ class Comparison:
                 f"Warning: at its `{LIMIT}` of {_readable(limit)}, with `{POLICY} {policy}`, the "
                 f"set {' and '.join(effects)}."
             )
+
+
+def inventory_policy(policy: str) -> str:
+    """Return the closest policy that an inventory takes: it has only those of Redis 7.0."""
+    return policy.replace("-lrm", "-lru")
 
 
 def _values(config: str) -> dict[str, str]:

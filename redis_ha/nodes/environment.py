@@ -17,6 +17,7 @@ from redis_ha.nodes import (
     audit,
     handover_switch,
     identity,
+    kept_defaults,
     neighbours,
     release,
     unfinished_move,
@@ -48,6 +49,7 @@ class Environment:
         planned_tls: the same for TLS.
         accepts_expired: connect also to servers with an expired certificate.
         assumes_handover: the inventory omits `sentinel.handover`, and no node has been queried.
+        assumed_keys: the same for the keys of `kept_defaults`.
         dead: the nodes that the command skips, by name. They are not in `nodes`.
         at_end: what to do before the connections are closed, by name.
     """
@@ -63,6 +65,7 @@ class Environment:
     planned_tls: TlsPhase | None = field(default=None, kw_only=True)
     accepts_expired: bool = field(default=False, kw_only=True)
     assumes_handover: bool = field(default=False, kw_only=True)
+    assumed_keys: frozenset[str] = field(default=frozenset(), kw_only=True)
     dead: Mapping[str, Node] = field(default_factory=dict, kw_only=True, compare=False)
     at_end: dict[str, Callable[[], object]] = field(
         default_factory=dict, kw_only=True, compare=False
@@ -84,8 +87,11 @@ class Environment:
         return replace(self, **(shared | changes))
 
     def with_tables(self, *tables: object) -> "Environment":
-        """Return this environment with other tables of the inventory."""
-        return self._copy(topology=self.topology.with_tables(*tables))
+        """Return this environment with other tables. A value that they change is not assumed."""
+        topology = self.topology.with_tables(*tables)
+        old, new = map(kept_defaults.of_inventory, (self.topology, topology))
+        assumed = frozenset(key for key in self.assumed_keys if old[key] == new[key])
+        return self._copy(topology=topology, assumed_keys=assumed)
 
     def with_handover(self, *, is_on: bool) -> "Environment":
         """Return this environment with a value for the missing key `sentinel.handover`."""
@@ -98,6 +104,19 @@ class Environment:
             return self
         is_on = handover_switch.read(self.topology, self.folder, self.redis_nodes)
         return self.with_handover(is_on=is_on)
+
+    def with_values(self, values: kept_defaults.Values) -> "Environment":
+        """Return this environment with values for keys that its inventory omits."""
+        topology = kept_defaults.with_values(self.topology, values, self.assumed_keys)
+        return self._copy(topology=topology, assumed_keys=self.assumed_keys - values.keys())
+
+    def with_values_of_nodes(self) -> "Environment":
+        """Return this environment with its nodes' values for all keys that are only assumed."""
+        environment = self.with_handover_of_nodes()
+        if not self.assumed_keys:
+            return environment
+        known = kept_defaults.of_folder(self.topology, self.folder)
+        return environment.with_values(known | kept_defaults.of_nodes(self.redis_nodes))
 
     def with_inventory(self, topology: inventory.Inventory) -> "Environment":
         """Return this environment with another inventory, and that inventory's nodes."""
@@ -399,6 +418,10 @@ def opened(
     state.claim(topology.name, topology.path)
     is_assumed = topology.sentinel.handover is None
     topology = handover_switch.assume(topology, folder)
-    environment = Environment(topology, choice, selected, folder, assumes_handover=is_assumed)
+    keys = kept_defaults.omitted(topology)
+    topology = kept_defaults.assume(topology, folder, keys)
+    environment = Environment(
+        topology, choice, selected, folder, assumes_handover=is_assumed, assumed_keys=keys
+    )
     with closing(environment):
         yield environment

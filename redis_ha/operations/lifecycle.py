@@ -189,7 +189,7 @@ def _start_nodes(run: ScriptRun, file: Source | None) -> _StartedNodes:
         removal = replace(removal, remaining=[*removal.remaining, *left_running])
     with suspended():  # a leftover fault may be the reason for a silence
         is_undone = recover.undo(usable.environment, run.log, may_postpone=True)
-    started = replace(usable, environment=usable.environment.with_handover_of_nodes())
+    started = replace(usable, environment=usable.environment.with_values_of_nodes())
     return _StartedNodes(started, unusable, removal, is_undone)
 
 

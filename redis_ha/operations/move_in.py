@@ -15,9 +15,9 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, RedisHaError, Unreachable
 from redis_ha.move import checks, replication, switch
 from redis_ha.move.replication import CopyState, Replication
-from redis_ha.move.settings import Comparison
+from redis_ha.move.settings import Comparison, inventory_policy
 from redis_ha.move.source import Info, Source, SourceAddress
-from redis_ha.nodes import read_file, read_from_all, unfinished_move, write_file
+from redis_ha.nodes import kept_defaults, read_file, read_from_all, unfinished_move, write_file
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.unfinished_move import GATE, PURGE, MoveRecord, Phase
 from redis_ha.operations import lifecycle
@@ -52,6 +52,7 @@ def move_in(run: ScriptRun, source: Source, wanted: MoveRecord, ask: Ask, displa
             _repeat(run, source, record, wanted, display)
             return
         switch.reopen_source(environment, lambda: source, run.log)
+        run = _with_policy_of(source, run)
         with display:
             info = _check_source(run, source, wanted)
             run = lifecycle.start_nodes(run)
@@ -69,6 +70,20 @@ def _repeat(
     if record.phase is not Phase.DONE:
         with display:
             _start_with_copy(run, record)
+
+
+def _with_policy_of(source: Source, run: ScriptRun) -> ScriptRun:
+    """Return a run with the source's eviction policy, unless the inventory names one."""
+    environment = run.environment
+    if kept_defaults.POLICY not in environment.assumed_keys:
+        return run
+    policy = inventory_policy(checks.read_info(source).get("maxmemory_policy", "noeviction"))
+    is_new = policy != environment.topology.redis.maxmemory_policy
+    impact = f"the set takes the source's policy `{policy}`, which evicts sessions and jobs too"
+    if is_new and policy.startswith("allkeys") and not run.request.confirm(impact):
+        fix = "confirm with `--yes`, or name a `redis.maxmemory_policy` in the inventory"
+        raise ConfirmationNeeded(impact, fix=fix)
+    return replace(run, environment=environment.with_values({kept_defaults.POLICY: policy}))
 
 
 def _check_source(run: ScriptRun, source: Source, wanted: MoveRecord) -> Info:

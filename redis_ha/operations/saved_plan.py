@@ -93,7 +93,7 @@ def make(
     announce_gap: AnnounceGap | None = None,
 ) -> SavedPlan:
     """Return what `provision` would do now. Nothing is changed."""
-    environment = environment.with_handover_of_nodes()  # state folders may assume other values
+    environment = environment.with_values_of_nodes()  # state folders may assume other values
     lines: list[str] = []
     due: set[str] = set()
 

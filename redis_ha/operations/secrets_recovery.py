@@ -122,7 +122,7 @@ def recover(environment: Environment, on_step: OnStep, log: Log) -> Recovery:
     state.remember(environment.topology.name, environment.choice.name)
     _admit_operator(checks.before_restart(environment), log)
     identity.remember(environment.folder, (node.identity for node in nodes.values()))
-    environment = environment.with_handover_of_nodes()
+    environment = environment.with_values_of_nodes()
     apply.provision(environment, plan.available_roles(environment), on_step, log)
     if not replacement.still_to_remove(environment):
         records.finish(environment)

@@ -15,7 +15,7 @@ from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, Diagnosis, RedisHaError, TimedOut
-from redis_ha.nodes import identity, neighbours
+from redis_ha.nodes import identity, kept_defaults, neighbours
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
@@ -220,6 +220,8 @@ def _prepare(run: ScriptRun, snapshot: Snapshot) -> tuple[ScriptRun, Snapshot]:
 
 @skipped_in_check
 def _save_passwords(run: ScriptRun) -> None:
+    if run.has_servers:
+        kept_defaults.remember(run.environment.topology, run.environment.folder)
     run.environment.secrets.save(run.environment.folder)
 
 

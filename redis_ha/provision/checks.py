@@ -135,7 +135,7 @@ def _check_running_nodes(run: ScriptRun) -> ScriptRun:
     misplaced_data.require_state_disk(environment)
     replacement.require_known_machines(environment, never_confirm)
     # This run replaces expired certificates.
-    run = replace(run, environment=environment.with_handover_of_nodes().accepting_expired())
+    run = replace(run, environment=environment.with_values_of_nodes().accepting_expired())
     if uses_state(run):
         identity.require_own(run.environment)
     if any(role.is_proxy for role in run.roles):

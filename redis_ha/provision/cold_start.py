@@ -60,7 +60,7 @@ class ColdStart:
         Raises:
             RedisHaError: they would not start; nothing was changed.
         """
-        run = ScriptRun.for_servers(environment.with_handover_of_nodes(), lambda _: None, log)
+        run = ScriptRun.for_servers(environment.with_values_of_nodes(), lambda _: None, log)
         installed = replace(run, environment=pending_edits.left_pending(run.environment))
         if not (reason := next(_reasons_to_provision(installed), "")):
             return cls(checks.before_change(installed, Scope.RESTART))

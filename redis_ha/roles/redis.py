@@ -117,9 +117,11 @@ class Redis:
             "allkeys-lfu",
             "allkeys-random",
         ],
+        Field(json_schema_extra={"default": "noeviction"}),  # `kept_defaults` fills it in
         Setting("maxmemory-policy"),
     ] = "volatile-ttl"
-    """The keys that Redis evicts at the memory limit."""
+    """The keys that Redis evicts at the memory limit. Without the key, an existing set keeps its
+    policy, a move takes the source's, and a new set with TYPO3 gets `volatile-ttl`."""
     databases: Annotated[int, Field(ge=1, le=1024), Setting("databases")] = 16
     """The number of databases."""
     min_replicas_to_write: Annotated[

@@ -141,9 +141,13 @@ def _is_resuming(environment: Environment, record: Record, wanted: Tables) -> bo
 
 
 def _differences(environment: Environment, record: Record, wanted: Tables) -> Iterator[Difference]:
-    """Yield the differences from a record. An unset `handover` keeps the recorded value."""
+    """Yield the differences from a record. An assumed key keeps the recorded value."""
+    assumed = {
+        *environment.assumed_keys,
+        "sentinel.handover" if environment.assumes_handover else "",
+    }
     for difference in differences(record.inventory, wanted):
-        if not (difference.subject == "sentinel.handover" and environment.assumes_handover):
+        if difference.subject not in assumed:
             yield difference
 
 

@@ -172,6 +172,7 @@ RULES: Mapping[str, Rule] = {
     "access.tls": CONFIRMED,
     "access.certificates": Rule(CONFIRMED.asks, record=_shared_path),
     "access.default": CONFIRMED,
+    "access.restore": Rule(record=None),
     "backup.folder": PATH,
     "backup.keep": SHOWN,
     "backup.recipient": SHOWN,

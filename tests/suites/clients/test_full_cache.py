@@ -20,6 +20,7 @@ SESSIONS, CACHE = 1, 3
 TABLES = f"""
 [redis]
 maxmemory = "16mb"
+maxmemory_policy = "volatile-ttl"
 [backup]
 history_hours = 24
 [monitor]

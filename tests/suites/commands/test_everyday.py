@@ -34,7 +34,8 @@ def inv(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
     provider = request.config.getoption("--provider")
     path = tmp_path_factory.mktemp("inventory") / f"everyday-{provider}.toml"
     tables = f'[local]\nnetwork = "127.45.{SUBNET}.0/24"\n[backup]\nafter = \'touch "$1.copied"\''
-    path.write_text(f"{NODES.read_text()}\n{tables}\n")
+    policy = '[redis]\nmaxmemory_policy = "volatile-ttl"'
+    path.write_text(f"{NODES.read_text()}\n{policy}\n{tables}\n")
     inv = Inv(path, provider)
     try:
         succeeded(inv("up"))

@@ -18,7 +18,7 @@ from tests.suites.support.writes_under_load import under_load
 
 NETWORK, FULL_NETWORK = 205, 130
 SESSIONS = [f"session:{number}" for number in range(2000)]
-TABLES = '[redis]\nmaxmemory = "24mb"\ndatabases = 64\n'
+TABLES = '[redis]\nmaxmemory = "24mb"\nmaxmemory_policy = "volatile-ttl"\ndatabases = 64\n'
 SERVER_CASES = [
     pytest.param(None, id="this machine"),
     *(pytest.param(server, id=server.name, marks=pytest.mark.night) for server in SERVERS),

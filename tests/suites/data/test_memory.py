@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from redis_ha.memory.model import Memory
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import wait_until
 from tests.suites.conftest import SaveRecord
+from tests.suites.support.server_settings import query_all
 
 SIZE = 24 << 20
 SPECIAL_KEY = "strange\x1b[2J\n:\udcff"
@@ -24,10 +26,13 @@ READ_COMMANDS = ("cmdstat_scan", "cmdstat_memory|usage", "cmdstat_type")
 
 @pytest.fixture(scope="module")
 def filled(environment: Environment) -> Iterator[Environment]:
+    set_policy = partial(query_all, environment, "CONFIG", "SET", "maxmemory-policy")
     fill.fill(environment, SIZE)
     try:
+        set_policy("volatile-ttl")  # as for TYPO3, whose keys these imitate
         yield environment
     finally:
+        set_policy(environment.topology.redis.maxmemory_policy)
         fill.fill(environment, 0)
 
 

@@ -75,7 +75,8 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
         ):
             assert "its password and data are not encrypted" in question.text
             assert "during the full sync, the source needs up to" in question.text
-            assert "evicts keys that the source keeps" in question.text
+            assert "can refuse writes that the source takes" in question.text
+            assert "evicts keys" not in question.text
             assert "other replicas" not in question.text
             assert source.settings() == settings
             assert nodes.writable_nodes() == []
@@ -105,7 +106,7 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
         assert succeeded(inv("connect", "env")).out == prepared
         assert nodes.files_with(PASSWORD) == []
         assert PASSWORD not in question.text + result.out + result.err
-        assert "evicts keys that the source keeps" in result.out
+        assert "with `maxmemory-policy noeviction`" in result.out
 
         move.reopen(source, result.out, typed=PASSWORD)
         source("SET", "after going back", 1)

@@ -1,6 +1,8 @@
 """The messages of a move on local nodes: each is true, and its commands work as printed."""
 
 import json
+import os
+import pty
 import re
 
 import pytest
@@ -134,15 +136,29 @@ def test_listed_lines_give_the_set_the_settings_of_the_source(source, nodes):
     source("SCRIPT", "LOAD", "return 1")
     with nodes.asking(source.url) as question:
         advice = question.answer("n").err
-    assert "evicts keys" in question.text
+    assert "can refuse writes" in question.text
     assert "NOSCRIPT" in question.text
     add_lines(nodes, "[redis]", *re.findall(r"`(\S+ = [^`]+)`", question.text))
     result = nodes.follow(advice, "up --from *")
-    assert "evicts keys" not in result.out + result.err
+    assert "can refuse writes" not in result.out + result.err
     assert "in the source" not in result.err
     with nodes.client() as client:
         assert client.config_get(*settings) == {name: source.settings()[name] for name in settings}
         assert client.set("new", 1)
+
+
+def test_set_takes_the_policy_of_the_source_and_asks_for_allkeys(source, nodes):
+    source("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+    keyboard, terminal = pty.openpty()
+    with os.fdopen(keyboard, "wb", 0) as keys, os.fdopen(terminal):
+        keys.write(b"n\n")
+        with nodes.inv.start("up", "--from", source.url, stdin=terminal) as refused:
+            assert "takes the source's policy `allkeys-lfu`" in refused.communicate()[1]
+    assert refused.returncode == 2
+    for command in (MOVE, ("up",), ("status",)):
+        succeeded(nodes.inv(*command))
+        with nodes.client() as client:
+            assert client.info()["maxmemory_policy"] == "allkeys-lfu"
 
 
 def test_evict_is_advised_only_if_the_set_then_takes_writes(source, nodes):

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.usefixtures("quick_sentinels")
 
 OTHER_VALUES = {
     "appendfsync": "always",
-    "maxmemory-policy": "noeviction",
+    "maxmemory-policy": "allkeys-lru",
     "save": "3600 1",
     "replica-announce-ip": "127.0.0.99",
     "announce-ip": "127.0.0.99",
@@ -204,7 +204,7 @@ def test_new_settings_of_sentinel_need_no_restart(environment: Environment) -> N
 def test_new_settings_of_redis_need_no_restart(environment: Environment) -> None:
     current = environment.topology.redis
     new = replace(current, maxmemory="200mb", maxmemory_policy="volatile-lru")
-    changed = replace(environment, topology=environment.topology.with_tables(new))
+    changed = environment.with_tables(new)
     ids = run_ids(environment)
     plan = provision_servers(changed, is_check=True)
     assert run_ids(environment) == ids
