@@ -37,7 +37,7 @@ remove_units() {
 remove_files() {
 	remove "$ROOT$SET_SCRIPTS"/{{block-promotion,check-data,data-disk,guard,hold,info-period,mend-aof,{redis,sentinel}-{address,config,hook}}.sh,transactions.py,redis-repair,redis_repair,redis-guard,redis_guard,release}
 	remove "$ROOT"{"$SET_CONFIG","$SET_TOOL_CONFIG"}/guard.conf
-	remove "$ROOT$SET_STATE"/{guard,replication,due,inventory.json,identity,access.json,credentials,set.json,sites.json}
+	remove "$ROOT$SET_STATE"/{guard,replication,due,inventory.json,identity,access.json,credentials,set.json,sites.json,caches.json}
 }
 
 remove_shared() {

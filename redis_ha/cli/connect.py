@@ -76,6 +76,7 @@ def connect(
     A command without options also works if redis-cli is not installed.
     Only `env` and `php-sessions` print passwords. The programs read them from
     private files; repeat the command after `secrets.rotate`.
+    `env` also reserves a database for the cache of the site.
     """
     from redis_ha.operations.connect import (
         FORMS_WITH_PASSWORDS,
@@ -90,7 +91,7 @@ def connect(
     environment.require_own(is_current=True)  # an old folder has old passwords
     args = remainder()
     if form:
-        text = printed_form(environment, form, user, SiteOptions(site, sql_database))
+        text = printed_form(environment, form, user, SiteOptions(site, sql_database), output.note)
         (print_secret if form in FORMS_WITH_PASSWORDS else sys.stdout.write)(text)
         output.note(_hint(form))
     elif args and not args[0].startswith("-") and not find_client():
@@ -107,8 +108,8 @@ def _check_form(form: str, site: str, sql_database: str) -> None:
             unknown_name("form", form, FORMS),
             fix=f"a command for Redis goes after `--`: `{CMD} connect -- PING`",
         )
-    if site and form not in ("php-sessions", "typo3"):
-        raise RedisHaError("--site: only the forms `php-sessions` and `typo3` take it")
+    if site and form not in ("env", "php-sessions", "typo3"):
+        raise RedisHaError("--site: only the forms `env`, `php-sessions` and `typo3` take it")
     if sql_database and form != "typo3":
         raise RedisHaError("--sql-database: only the form `typo3` takes it")
 

@@ -18,8 +18,9 @@ from redis_ha.inventory.site import DEFAULT_SITE, SESSIONS_KIND, SITE_NAME, Site
 from redis_ha.nodes import Node, loopback
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
+from redis_ha.operations import cache_databases
 from redis_ha.places import CMD
-from redis_ha.providers import ExistingMachines
+from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import session_prefixes
 from redis_ha.provision.access.logins import sentinel_user
 from redis_ha.provision.session_prefixes import Prefixes
@@ -186,7 +187,11 @@ def _login(environment: Environment, role: str, user: str) -> ClientLogin:
 
 
 def printed_form(
-    environment: Environment, form: str, user: str = "", site: SiteOptions = NO_SITE
+    environment: Environment,
+    form: str,
+    user: str = "",
+    site: SiteOptions = NO_SITE,
+    log: Log = no_log,
 ) -> str:
     """Return settings or sample code. Forms that contain no password read it from a file.
 
@@ -200,7 +205,10 @@ def printed_form(
         access.redis.save()
         access.sentinel.save()
     if form in roles.OPTIONAL:
-        return SITE_SETTINGS.required_of(form)(environment, access, user, site)
+        settings = SITE_SETTINGS.required_of(form)(environment, access, user, site)
+        for note in eviction_notes(environment):
+            log(note)
+        return settings
     if form == SESSIONS_KIND:
         return sessions_login(environment, _session_prefixes(environment, user, site.name), user)
     return render(
@@ -208,7 +216,28 @@ def printed_form(
         access=access,
         replicas=environment.topology.redis.min_replicas_to_write,
         prefix=f"{_key_prefix(environment, user)}example:",
+        cache=_cache(environment, user, site.name, log) if form == "env" else None,
     )
+
+
+def _cache(environment: Environment, user: str, site: str, log: Log) -> tuple[str, int] | None:
+    """Return a site with the database of its cache. The logins are printed even without one."""
+    applications = environment.topology.table(Access).applications
+    site = site or (user if any(one.name == user for one in applications) else DEFAULT_SITE)
+    try:
+        return site, cache_databases.reserve(environment, site)
+    except RedisHaError as error:
+        log(f"warning: REDIS_CACHE_DB is missing, so set up no cache yet: {error}")
+        return None
+
+
+def eviction_notes(environment: Environment) -> Iterator[str]:
+    """Yield the line of the inventory that TYPO3's caches need, if the set lacks it."""
+    if environment.topology.redis.maxmemory_policy == "noeviction":
+        yield (
+            "this set evicts nothing, so TYPO3's caches can fill it: unless they are in another "
+            f'set, add `maxmemory_policy = "volatile-ttl"` to [redis], and run `{CMD} up`'
+        )
 
 
 def sessions_login(environment: Environment, prefixes: Prefixes, user: str = "") -> str:

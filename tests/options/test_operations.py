@@ -1,5 +1,6 @@
 """Tasks that read, change and repair the fake set."""
 
+from dataclasses import replace
 from ipaddress import ip_network
 from pathlib import Path
 
@@ -124,7 +125,27 @@ def test_connect_prints_the_prefix_of_a_site(inv, fake):
     assert inv("connect php-sessions --site default").record["prefix"] == "session:"
     assert "`--site default`" in inv("connect php-sessions", status=2).error
     assert "takes letters" in inv("connect php-sessions --site shop:*", status=2).error
-    assert "--site: only" in inv("connect env --site shop", status=2).error
+    assert "--site: only" in inv("connect redis-py --site shop", status=2).error
+
+
+def test_each_site_keeps_a_cache_database_of_its_own(inv, fake):
+    for site, number in (("", 15), ("--site shop", 14), ("--site default", 15)):
+        assert f"\nREDIS_CACHE_DB={number}\n" in inv(f"connect env {site}").out
+    third = inv("connect env --site blog")
+    assert ("REDIS_PASSWORD=" in third.out, "REDIS_CACHE" in third.out) == (True, False)
+    assert "`redis.databases = 24`" in third.err
+    fake.change(replace(fake.topology.redis, databases=32))
+    typo3 = "typo3.settings --mode sentinel --sql-database any --first-database"
+    assert "database 15 has the cache of" in inv(f"{typo3} 12", status=2).error
+    inv(f"{typo3} 16")
+
+
+def test_typo3_commands_name_the_policy_that_caches_need(inv, fake):
+    for policy, is_named in (("volatile-ttl", False), ("noeviction", True)):
+        fake.change(replace(fake.topology.redis, maxmemory_policy=policy))
+        for command in ("connect typo3", "typo3.settings --mode sentinel"):
+            notes = inv(f"{command} --site blog --sql-database any").err
+            assert ('"volatile-ttl"' in notes) is is_named
 
 
 @covers("connect --sql-database")

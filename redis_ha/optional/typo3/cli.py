@@ -119,7 +119,7 @@ def settings(
     It needs --mode, --site and --sql-database. Give a site the same ones each
     time; `--site default` stands for the keys without a prefix.
     """
-    from redis_ha.operations.connect import SiteOptions
+    from redis_ha.operations.connect import SiteOptions, eviction_notes
     from redis_ha.optional.typo3 import settings as typo3_settings
 
     version = typo3_settings.find_version(typo3)
@@ -150,6 +150,7 @@ def settings(
     create = typo3_settings.watch_script if watch else typo3_settings.settings_file
     ready = typo3_settings.as_after_up(environment)
     text = create(ready, request)
+    typo3_settings.require_unreserved(environment, request)
     if port and not host:
         address = request.server or typo3_settings.address_of(ready, request.mode)
         if address.port and port not in (address.port, ready.topology.redis.port):
@@ -157,7 +158,8 @@ def settings(
         note("warning: --port has no effect without --host")
     sys.stdout.write(text)
     if not watch:
-        for text in typo3_settings.key_notes(request):
+        of_set = () if request.server else eviction_notes(environment)
+        for text in (*typo3_settings.key_notes(request), *of_set):
             note(text)
     if warning := typo3_settings.database_warning(environment, request):
         note(warning)

@@ -21,6 +21,7 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, TlsPhase
+from redis_ha.operations import cache_databases
 from redis_ha.operations.connect import SITE_SETTINGS, ApplicationAccess, SiteOptions
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME, Proxy
@@ -343,6 +344,19 @@ def database_warning(environment: Environment, request: SettingsRequest) -> str 
         f"{DEFAULT_DATABASES - 1}: set `databases {highest + 1}` in its redis.conf, or lower "
         "--first-database"
     )
+
+
+def require_unreserved(environment: Environment, request: SettingsRequest) -> None:
+    """Refuse databases that `connect env` has given to caches, whose flush would empty them."""
+    numbers = {*_numbers(environment, request).values()}
+    if request.server or max(numbers) < cache_databases.FIRST or not environment.provider.running():
+        return
+    for site, number in cache_databases.reserved(environment).items():
+        if number in numbers:
+            raise NotApplicable(
+                f"database {number} has the cache of the site `{site}`",
+                fix="choose another --first-database, and raise `redis.databases` if necessary",
+            )
 
 
 def as_after_up(environment: Environment) -> Environment:

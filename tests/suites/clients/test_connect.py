@@ -15,6 +15,7 @@ import redis
 from redis_ha.cluster.changing import wait
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.drill.external_clients import _client_package
+from redis_ha.nodes import Node
 from redis_ha.operations import connect, plain_client
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
@@ -64,7 +65,7 @@ def nodes(
         variables = servers.SERVERS[-1].variables
     inventory = tmp_path_factory.mktemp("connect") / f"connect-{request.param}.toml"
     network = FIRST_NETWORK + [*ACCESS].index(request.param)
-    tables = applications.PROXY_NODE + ACCESS[request.param]
+    tables = f"[redis]\ndatabases = 20\n{applications.PROXY_NODE}{ACCESS[request.param]}"
     with started(inventory, network, tables, variables) as running:
         yield running
 
@@ -184,6 +185,52 @@ def test_url_leads_through_the_proxy(nodes: LocalSet) -> None:
     wait.wait_healthy(nodes.environment)
     with redis.Redis.from_url(variables_of(nodes)["REDIS_URL"]) as client:
         assert client.set("through the proxy", "value")
+
+
+def test_clearing_a_cache_deletes_only_that_cache(nodes: LocalSet) -> None:
+    wait.wait_healthy(nodes.environment)
+    variables = variables_of(nodes)
+    in_use = int(variables["REDIS_CACHE_DB"]) - 1
+    nodes.run("connect", "--", "-n", str(in_use), "SET", "of another program", "value")
+    blog = variables_of(nodes, "--site", "blog")
+    assert int(blog["REDIS_CACHE_DB"]) == in_use - 1
+    urls = (variables["REDIS_URL"], blog["REDIS_CACHE_URL"], variables["REDIS_CACHE_URL"])
+    with ExitStack() as stack:
+        clients = [stack.enter_context(redis.Redis.from_url(url)) for url in urls]
+        assert all(client.set("entry", "value") for client in clients)
+        clients[-1].flushdb()
+        assert [client.exists("entry") for client in clients] == [1, 1, 0]
+    assert variables_of(nodes) == variables
+
+
+def test_new_set_evicts_nothing_and_denies_restore(nodes: LocalSet) -> None:
+    with redis.Redis.from_url(variables_of(nodes)["REDIS_URL"]) as client:
+        client.set("dumped", "value")
+        if nodes.environment.accounts.has_users:
+            with pytest.raises(redis.exceptions.NoPermissionError):
+                client.restore("restored", 0, client.dump("dumped"))
+        assert client.info("memory")["maxmemory_policy"] == "noeviction"
+
+
+def test_restore_ends_our_sessions_only_on_request(nodes: LocalSet, tmp_path: Path) -> None:
+    ours = [(1, f"shop:session:{'a' * 32}"), (2, f"typo3_ses_BE_{'0' * 40}_{'b' * 64}")]
+    others = [(0, f"session:{'c' * 32}"), (1, "session:counter")]
+
+    def stored() -> list[tuple[int, str]]:
+        master = nodes.environment.node(str(wait.wait_healthy(nodes.environment).master))
+        return [(n, key) for n, key in ours + others if ask(master, n, "EXISTS", key)]
+
+    def ask(master: Node, database: int, *command: str) -> object:
+        with redis_client(nodes.environment, master, database=database) as client:
+            return client.pipeline(False).execute_command(*command).wait(2, 5000).execute()[0]
+
+    master = nodes.environment.node(str(wait.wait_healthy(nodes.environment).master))
+    assert all(ask(master, database, "SET", key, "data") for database, key in ours + others)
+    file = nodes.run("backup", "--to", str(tmp_path), "--json").record["path"]
+    nodes.run("restore", file, "--yes")
+    assert stored() == ours + others
+    assert "sessions ended: 2" in nodes.run("restore", file, "--yes", "--end-sessions").out
+    assert stored() == others
 
 
 def test_worker_of_the_manual_logs_in(nodes: LocalSet) -> None:

@@ -46,7 +46,7 @@ def nodes(site):
 
 @pytest.fixture(scope="module")
 def url(site, nodes):
-    recipes.configure(site, nodes, ini=RECIPE["ini"])
+    recipes.configure(site, nodes)
     with (
         mariadb(site / "database") as port,
         recipes.serving(site, DB_HOST=f"{ADDRESS}:{port}", PASSWORD=PASSWORD) as url,

@@ -74,8 +74,8 @@ def plugin_obstacle() -> str | None:
 
 def new_set(site: Path, tables: str) -> AbstractContextManager[LocalSet]:
     """Start a small set with the tables of a recipe, a proxy and the session handler."""
-    tables += "[proxy]\nphp_sessions = true\n"
-    tables += f'[redis]\nmaxmemory = "{MAXMEMORY_MB}mb"\n{PROXY_NODE}'
+    tables = tables.replace("[redis]\n", f'[redis]\nmaxmemory = "{MAXMEMORY_MB}mb"\n')
+    tables += f"[proxy]\nphp_sessions = true\n{PROXY_NODE}"
     return started(site.with_suffix(".toml"), NETWORK, tables)
 
 
