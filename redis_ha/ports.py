@@ -22,6 +22,7 @@ from redis_ha.providers import ExistingMachines, Ssh
 from redis_ha.roles.connection import Connection, Outside
 from redis_ha.roles.role import Role
 from redis_ha.text import endpoint, unknown_name
+from redis_ha.values import ONLY_NODES
 
 SCRIPT = "provision/access/ports.sh"
 ATTEMPT_S = 3.0
@@ -133,7 +134,8 @@ def _sources(
         case network:
             networks = (network,)
     version = ip_address(target.address).version
-    return [(str(Outside.NETWORKS), str(net)) for net in networks if net.version == version]
+    others = (network for network in networks if network != ONLY_NODES)
+    return [(str(Outside.NETWORKS), str(net)) for net in others if net.version == version]
 
 
 def _needs_direct_access(environment: Environment) -> bool:

@@ -216,11 +216,17 @@ Network4 = Annotated[
 ]
 
 
+ONLY_NODES = IPv4Network("127.0.0.1/32")
+"""What the word `nodes` stands for: an entry that turns the firewall on, and admits no one else."""
+
+
 def _as_network(value: Any) -> IPv4Network | IPv6Network:
     """Return the network in a text, which must be its first address."""
     if isinstance(value, IPv4Network | IPv6Network):
         return value
     text = value if isinstance(value, str) and "%" not in value else ""
+    if text.lower() == "nodes":
+        return ONLY_NODES
     try:
         network = ip_network(text, strict=False)
     except ValueError:
@@ -236,8 +242,8 @@ AnyNetwork = Annotated[
     WithJsonSchema(
         {
             "type": "string",
-            "pattern": r"^[0-9a-fA-F.:]+(/\d{1,3})?$",
-            "title": "a network such as `10.0.0.0/24` or `fd00::/64`",
+            "pattern": r"^(nodes|[0-9a-fA-F.:]+(/\d{1,3})?)$",
+            "title": "a network such as `10.0.0.0/24` or `fd00::/64`, or `nodes`",
         }
     ),
 ]

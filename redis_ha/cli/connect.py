@@ -93,6 +93,8 @@ def connect(
     if form:
         text = printed_form(environment, form, user, SiteOptions(site, sql_database), output.note)
         (print_secret if form in FORMS_WITH_PASSWORDS else sys.stdout.write)(text)
+        if advice := _firewall_advice(environment):
+            output.note(advice)
         output.note(_hint(form))
     elif args and not args[0].startswith("-") and not find_client():
         _send_command(environment, user, args)
@@ -112,6 +114,15 @@ def _check_form(form: str, site: str, sql_database: str) -> None:
         raise RedisHaError("--site: only the forms `env`, `php-sessions` and `typo3` take it")
     if sql_database and form != "typo3":
         raise RedisHaError("--sql-database: only the form `typo3` takes it")
+
+
+def _firewall_advice(environment: Environment) -> str:
+    """Return how a client outside the inventory gets in; nothing without a firewall."""
+    from redis_ha.inventory.access import Access
+
+    if not environment.topology.table(Access).allow_from:
+        return ""
+    return "a client outside the inventory needs its address in `access.allow_from`"
 
 
 def _hint(form: str) -> str:
@@ -185,6 +196,7 @@ def show_access(environment: Environment) -> None:
         "master name": access.master_name,
         "user": f"{access.redis.name}; `{CMD} connect env` prints the password",
         "TLS": access.ca and f"the CA is {output.short_path(access.ca)}",
+        "firewall": _firewall_advice(environment),
         "proxy": ", ".join(map(str, access.proxies)),
     }
     output.listing("Connect:", {name: text for name, text in rows.items() if text})

@@ -30,7 +30,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
     Exit status 1 if something is missing or wrong, or the set is not healthy.
     """
     from redis_ha.doctor import run
-    from redis_ha.monitor.setup import setup_notes
+    from redis_ha.monitor.setup import open_steps, setup_notes
 
     if servers := existing_set(environment):
         _examine_existing(servers, json=json)
@@ -41,6 +41,7 @@ def doctor(environment: Environment, json: bool = False) -> None:
     findings = run.examine_settings(environment, snapshot)
     if snapshot and snapshot.master:
         findings += setup_notes(environment.without(snapshot.stopped))
+        findings += open_steps(environment)
     missing = dict.fromkeys(f"missing: {item.name}" for item in requirements if item.is_blocking)
     problems = "; ".join(
         [*missing, *map(str, found.problems if found else ()), *failures(findings)]

@@ -131,6 +131,7 @@ def up(
     With --from and a backup, clients get no answer until the set has the data.
     A running server keeps serving until you confirm the switch to the set.
     """
+    from redis_ha import state
     from redis_ha.cli import move
     from redis_ha.cluster.changing import wait
     from redis_ha.encryption import Key
@@ -138,7 +139,7 @@ def up(
     from redis_ha.provision.request import ProvisionRequest
     from redis_ha.provision.scripts import ScriptRun
 
-    is_move = move.is_server(from_)
+    is_move, is_first = move.is_server(from_), not (environment.folder / state.APPLIED).exists()
     request = ProvisionRequest(
         data_from=environment.node(data_from).name if data_from else None,
         in_place=in_place,
@@ -163,10 +164,23 @@ def up(
         next_steps = summary() if summary else []
     note(steps.summary)
     _show_result(environment, result, json=json, verbose=verbose)
-    remaining = ["", "Still to do:", *(f"  {line}" for line in result.remaining)]
-    for line in (*next_steps, *(remaining if result.remaining else ())):
+    to_do = [*result.remaining, *_open_steps(environment, is_first=is_first)]
+    remaining = ["", "Still to do:", *(f"  {line}" for line in to_do)]
+    for line in (*next_steps, *(remaining if to_do else ())):
         (note if json else say)(line)
     result.require_complete()
+
+
+def _open_steps(environment: Environment, *, is_first: bool) -> list[str]:
+    """Return what only a person can provide, and what the services report about that."""
+    from redis_ha.monitor.setup import EXPORT, open_steps
+    from redis_ha.providers import ExistingMachines
+    from redis_ha.verdict import of_roles
+
+    if not isinstance(environment.provider, ExistingMachines):
+        return []
+    steps = [finding.better for finding in open_steps(environment)]
+    return [*map(str, of_roles.diagnose(environment)), *steps, *([EXPORT] if is_first else [])]
 
 
 def _show_result(environment: Environment, result: UpResult, *, json: bool, verbose: bool) -> None:

@@ -9,7 +9,7 @@ from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.finding import Requirement
 from redis_ha.inventory.access import Access
-from redis_ha.nodes import Node
+from redis_ha.nodes import LOOPBACK, Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
 from redis_ha.ports import Reachability, Route
@@ -76,7 +76,7 @@ def _who(environment: Environment, sets: Mapping[str, Sequence[str]], port: int)
     """Return who may reach a port by the rules of its node."""
     if str(port) not in sets.get("ports", ()):
         return EVERYBODY
-    addresses = {node.address for node in environment.whole.nodes.values()}
+    addresses = {node.address for node in environment.whole.nodes.values()} | {LOOPBACK}
     networks = [*sets.get("allowed4", ()), *sets.get("allowed6", ())]
     return ", ".join(["the nodes", *(item for item in networks if item not in addresses)])
 

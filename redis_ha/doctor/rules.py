@@ -13,6 +13,7 @@ from redis_ha.doctor.settings import ProcessSettings, Settings
 from redis_ha.finding import Finding, Severity, worst_first
 from redis_ha.guard import timing
 from redis_ha.inventory.model import Client
+from redis_ha.roles.sentinel import full_syncs_s
 
 SHORTEST_MS = 1_000
 """A down-after up to this is risky. Without the hand-over, Sentinel pings and reconnects once in
@@ -26,8 +27,6 @@ ELECTION_S = 3
 """An election (with up to 1 s random delay), the promotion, and the INFO that reports it."""
 TAIL_S = 60
 """Longest acceptable delay after a failed election. Sentinel retries after 2 × failover-timeout."""
-COPY_BYTES_PER_S = 50 * 2**20
-"""Speed of a full sync over a network of 1 Gbit/s, including loading."""
 SPREAD_S = 1.0
 """A single recovery may exceed the predicted median by this time."""
 
@@ -89,10 +88,9 @@ def failover_timeout(settings: Settings) -> Iterator[Finding]:
 
 def _copies_s(settings: Settings) -> int:
     """Return the time for full syncs of all replicas, `parallel-syncs` at a time."""
-    others = max(0, len(settings.redis) - 2)
-    at_once = max(1, min(sentinel.parallel_syncs for sentinel in settings.sentinels))
+    at_once = min(sentinel.parallel_syncs for sentinel in settings.sentinels)
     largest = max(redis.maxmemory for redis in settings.redis)
-    return ceil(ceil(others / at_once) * largest / COPY_BYTES_PER_S)
+    return full_syncs_s(len(settings.redis), at_once, largest)
 
 
 def retry_budget(settings: Settings) -> Iterator[Finding]:

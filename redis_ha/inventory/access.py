@@ -103,7 +103,8 @@ class Access:
 
     allow_from: Annotated[tuple[AnyNetwork, ...], *Unique] = ()
     """Networks that may reach Redis, Sentinel and the console, besides the nodes and the
-    operators' machines. Without this key no port is closed. Does not apply to local nodes."""
+    operators' machines; `["nodes"]` admits only those. Without this key no port is closed. Does not
+    apply to local nodes."""
     users: Annotated[tuple[ApplicationUser, ...], _SwitchOrList()] | None = None
     """Whether every program logs in as its own ACL user; `[[access.users]]` tables add users
     for applications. Without this key, a new set gets users, and an existing one is unchanged."""

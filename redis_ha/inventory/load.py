@@ -27,6 +27,7 @@ from redis_ha.inventory.files import (
 from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
+from redis_ha.roles.sentinel import full_syncs_s, is_auto
 from redis_ha.text import (
     MAX_ERRORS,
     REQUIRED,
@@ -35,7 +36,7 @@ from redis_ha.text import (
     unknown_key,
     validation_problems,
 )
-from redis_ha.values import Name
+from redis_ha.values import HOUR_MS, Name
 
 
 @dataclass(frozen=True)
@@ -136,7 +137,16 @@ def _with_computed_defaults(inventory: Inventory, merged: Merged) -> Inventory:
     if not merged.has("sentinel.quorum"):
         sentinel = replace(sentinel, quorum=inventory.default_quorum)
     inventory = inventory.with_tables(redis, sentinel)
+    if is_auto(merged.data.get("sentinel", {}).get("failover_timeout_ms")):
+        inventory = _with_auto_timeout(inventory)
     return inventory if merged.has("redis.min_replicas_max_lag") else inventory.with_default_lag()
+
+
+def _with_auto_timeout(inventory: Inventory) -> Inventory:
+    sentinel, size = inventory.sentinel, inventory.redis.maxmemory_bytes
+    needed_ms = 1000 * full_syncs_s(len(inventory.redis_nodes), sentinel.parallel_syncs, size)
+    timeout_ms = min(max(sentinel.failover_timeout_ms, needed_ms), HOUR_MS)
+    return inventory.with_tables(replace(sentinel, failover_timeout_ms=timeout_ms))
 
 
 def _read_nodes(sources: Sequence[Source], merged: Merged) -> TableRead:

@@ -13,7 +13,7 @@ from redis_ha.backup import new_set
 from redis_ha.cluster.reading import query
 from redis_ha.concurrency import for_each
 from redis_ha.errors import ConfirmationNeeded, RedisHaError, Unreachable
-from redis_ha.move import checks, replication, switch
+from redis_ha.move import checks, clients, replication, switch
 from redis_ha.move.replication import CopyState, Replication
 from redis_ha.move.settings import Comparison, inventory_policy
 from redis_ha.move.source import Info, Source, SourceAddress
@@ -25,6 +25,7 @@ from redis_ha.operations.lifecycle import Display
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import apply, other_instances, plan
+from redis_ha.provision.access import firewall
 from redis_ha.provision.records.keys import tables_of
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import NAME as REDIS
@@ -90,6 +91,7 @@ def _check_source(run: ScriptRun, source: Source, wanted: MoveRecord) -> Info:
     """Check that the source can be copied to these nodes, and say what that means for it."""
     info = checks.require_suitable(run.environment, source, wanted, may_evict=run.request.may_evict)
     _require_new(run.environment)
+    firewall.confirm_lockout(clients.locked_out(run.environment, source), run.request.confirm)
     run.log(checks.sync_cost(source, info))
     _log_differences(run, source)
     return info

@@ -188,6 +188,7 @@ def _apply_firewall(run: ScriptRun) -> bool:
         run.log,
         is_check=run.is_check,
         is_planned=run.request.is_planned,
+        confirm=run.request.confirm,
     )
 
 

@@ -3,10 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
+from math import ceil
 from pathlib import Path
 from typing import Annotated, Any
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field, WithJsonSchema
 
 from redis_ha import input_files
 from redis_ha.roles import redis
@@ -112,6 +113,28 @@ The interval at which a Sentinel asks its peers is unchanged: it forgets their a
 those intervals, and the Sentinel that completes the quorum asks at once anyway."""
 
 
+FAILOVER_TIMEOUT_MS = 10000
+COPY_BYTES_PER_S = 50 * 2**20
+"""Speed of a full sync over a network of 1 Gbit/s, including loading."""
+AUTO_SCHEMA = {
+    "type": ["integer", "string"],
+    "minimum": 1000,
+    "maximum": HOUR_MS,
+    "pattern": "^auto$",
+    "title": f"1000–{HOUR_MS}, or `auto`",
+}
+
+
+def is_auto(value: object) -> bool:
+    """Return True if an inventory leaves a value to be computed."""
+    return str(value).lower() == "auto"
+
+
+def full_syncs_s(redis_count: int, at_once: int, size: int) -> int:
+    """Return the time in which all replicas get the data of a new master."""
+    return ceil(ceil(max(0, redis_count - 2) / max(1, at_once)) * size / COPY_BYTES_PER_S)
+
+
 @table
 class Sentinel:
     """Settings of all Sentinels; times in milliseconds."""
@@ -126,9 +149,14 @@ class Sentinel:
     ] = 2000
     """A Sentinel considers a server down if it has not replied for this time, in milliseconds."""
     failover_timeout_ms: Annotated[
-        int, Field(ge=1000, le=HOUR_MS), Setting("sentinel failover-timeout")
-    ] = 10000
-    """The timeout of a failover, in milliseconds. After twice this time the Sentinels try again."""
+        int,
+        Field(ge=1000, le=HOUR_MS),
+        BeforeValidator(lambda value: FAILOVER_TIMEOUT_MS if is_auto(value) else value),
+        WithJsonSchema(AUTO_SCHEMA),
+        Setting("sentinel failover-timeout"),
+    ] = FAILOVER_TIMEOUT_MS
+    """The timeout of a failover, in milliseconds. After twice this time the Sentinels try again.
+    With `auto` it is the time for the full syncs after a failover, but at least the default."""
     parallel_syncs: Annotated[int, Field(ge=1, le=1000), Setting("sentinel parallel-syncs")] = 1
     """The number of replicas that sync with a new master at the same time."""
     handover: bool | None = None

@@ -14,7 +14,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
 from redis_ha import ports
 from redis_ha.concurrency import for_each, for_reachable, run_each
-from redis_ha.errors import Diagnosis, NotApplicable, RedisHaError, Unreachable
+from redis_ha.errors import ConfirmationNeeded, Diagnosis, NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.kinds import Kind
 from redis_ha.nodes import (
@@ -32,7 +32,9 @@ from redis_ha.places import CMD
 from redis_ha.providers import NO_FIREWALL, ExistingMachines, Log
 from redis_ha.provision import records
 from redis_ha.provision.access.source_addresses import Sources, read_sources
+from redis_ha.provision.plan import Confirm, always_confirm
 from redis_ha.provision.scripts import OnStep, StepResult
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.connection import Outside
 from redis_ha.roles.layout import DEFAULT_LAYOUT, Layout
 from redis_ha.roles.role import Role
@@ -107,19 +109,27 @@ def concerns(selected: Iterable[Role], environment: Environment) -> bool:
 
 
 def apply(
-    environment: Environment, on_step: OnStep, log: Log, *, is_check: bool, is_planned: bool = False
+    environment: Environment,
+    on_step: OnStep,
+    log: Log,
+    *,
+    is_check: bool,
+    is_planned: bool = False,
+    confirm: Confirm = always_confirm,
 ) -> bool:
     """Apply `access.allow_from` to one node at a time; if it is unset, remove the firewall.
 
     Args:
         is_planned: do not change the rules only to add this machine's address, because a saved
             plan has to be the same on every machine.
+        confirm: asks before the clients of adopted servers are locked out.
 
     Returns:
         True if the rules also cover ports that left the inventory but that servers still use.
 
     Raises:
         NotApplicable: local nodes have no firewall.
+        ConfirmationNeeded: the operator has declined; nothing was changed.
         RedisHaError: the new rules lock out this machine or a node; the previous ones are back.
     """
     machines = [node for node in environment.nodes.values() if node.is_machine]
@@ -130,6 +140,7 @@ def apply(
         machines, lambda node: _examine(environment, node, known[node.name], is_planned=is_planned)
     )
     if not is_check and any(wanted.result == "due" for wanted in found.values()):
+        confirm_lockout(_cut_off(environment, found), confirm)
         records.begin_firewall(environment)
     for node in machines:
         wanted, start_s = found[node.name], now_s()
@@ -144,6 +155,47 @@ def apply(
         if result:
             on_step(StepResult(node.name, STEP, result, now_s() - start_s))
     return any(wanted.has_old_ports for wanted in found.values())
+
+
+def confirm_lockout(clients: Collection[str], confirm: Confirm) -> None:
+    """Ask whether the firewall may lock out the clients at these addresses.
+
+    Raises:
+        ConfirmationNeeded: it may not.
+    """
+    impact = f"the firewall will lock out the clients at {', '.join(sorted(clients))}"
+    if clients and not confirm(impact):
+        fix = "add them to `access.allow_from`, or confirm with `--yes`"
+        raise ConfirmationNeeded(impact, fix=fix)
+
+
+def not_admitted(addresses: Iterable[str], allowed: Collection[Network]) -> set[str]:
+    """Return the addresses outside these networks. A name may stand for any address."""
+
+    def is_admitted(text: str) -> bool:
+        try:
+            address = ip_address(text.strip("[]").removeprefix("::ffff:"))
+        except ValueError:
+            return False
+        return address.is_loopback or _is_covered(ip_network(address), allowed)
+
+    return {address for address in addresses if not is_admitted(address)}
+
+
+def _cut_off(environment: Environment, found: Mapping[str, "_Wanted"]) -> set[str]:
+    """Return the addresses of the connections that new rules would end on adopted servers."""
+    clients: set[str] = set()
+    for name, wanted in found.items():
+        if is_adopted(environment.topology) and wanted.result == "due" and (new := wanted.rules):
+            clients |= not_admitted(_connected(environment.node(name), new.closed), new.allowed)
+    return clients
+
+
+def _connected(node: Node, numbers: Collection[int]) -> Iterator[str]:
+    listing = node.run("ss", "--tcp", "--numeric", "--no-header", "state", "established", sudo=True)
+    for *_, own, peer in map(str.split, listing.stdout.splitlines()):
+        if int(own.rpartition(":")[2]) in numbers:
+            yield peer.rpartition(":")[0]
 
 
 @dataclass(frozen=True)

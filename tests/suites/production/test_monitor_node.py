@@ -3,17 +3,19 @@
 import json
 import re
 import shutil
+import subprocess
 from dataclasses import replace
 
 import pytest
 
-from redis_ha import state
+from redis_ha import ports, state
 from redis_ha.nodes.environment import opened
 from redis_ha.optional.monitor.program import LOCK
 from redis_ha.optional.monitor.role import CREDENTIALS, SERVER_FOLDER
 from redis_ha.wait import wait_until
 from tests.options.checklist import covers
 from tests.package.conftest import installed, wheel
+from tests.suites.support import FILES
 from tests.suites.support import machines as containers
 from tests.suites.support.machines import JUMP, NAME, Machines, container, docker
 from tests.suites.support.monitor_node import APPLICATION, MONITOR, Operator
@@ -193,6 +195,87 @@ class TestFromPackage:
         assert [*map(operator.backups, ("server1", APPLICATION))] == before
         for machine in ("server1", APPLICATION):
             assert "redis-ha-" not in operator.shell("ls /etc /opt /etc/systemd/system", machine)
+
+
+class TestTemplate:
+    @pytest.fixture
+    def operator(self, machines, installed):
+        return Operator(machines, (str(installed.program),), "production")
+
+    def test_init_addresses_and_up_give_the_whole_site(self, operator):
+        machines = operator.machines
+        subprocess.run((*operator.program, "init", "--production"), cwd=machines.folder, check=True)
+        text = (machines.folder / "inventories/production.toml").read_text()
+        addresses = (address for name, address in machines.addresses.items() if name != JUMP)
+        text = re.sub(r"192\.0\.2\.\d+", lambda _: next(addresses), text)
+        login = machines.inventory(allow='["restore"]').inventory.read_text()
+        text = re.sub(r"\[hosts\]\nuser =.*", login.partition("[[nodes]]")[0], text)
+        operator.inventory.write_text(text)
+        operator.accept_host_keys()
+        output = operator.run("up").out
+        assert re.search(f"monitor on app1: {CHECKED}", output)
+        to_do = output.partition("Still to do:")[2]
+        assert all(step in to_do for step in ("monitor.notify", "backup.after", "secrets.export"))
+        assert "only on app1" in operator.run("doctor", "--json").out
+        assert "tls-port 6379" in operator.shell("cat /etc/redis/redis.conf", "server1")
+        for port in (6379, 26379):
+            assert ports.connect(machines.addresses["server1"], port) is ports.Reachability.REFUSED
+        assert "`access.allow_from`" in operator.attempt("connect", "redis-py").err
+
+    def test_plain_client_keeps_its_writes_in_a_partition(self, operator):
+        def wait_for_writes():
+            count = len(written())
+            wait_until(lambda: len(written()) > count + 100, what="writes", timeout_s=120)
+
+        def written():
+            return {*operator.shell("touch /srv/written; cat /srv/written").split()}
+
+        operator.give_site_its_password()
+        operator.copy(FILES / "plain_writer.py", "/srv")
+        output = "--property=StandardOutput=append:/srv/written"
+        operator.shell(f"systemd-run --unit=writer {output} python3 /srv/plain_writer.py")
+        wait_for_writes()
+        peers = ", ".join(operator.machines.addresses[name] for name in ("server2", "server3"))
+        chain = f"chain in {{ type filter hook input priority -50; ip saddr {{ {peers} }} drop; }}"
+        operator.shell(f"nft 'table inet cut {{ {chain}; }}'", "server1")
+        wait_for_writes()
+        operator.shell("nft delete table inet cut", "server1")
+        wait_until(lambda: operator.attempt("status").status == 0, what="health", timeout_s=180)
+        operator.shell("systemctl stop writer")
+        stored = operator.run("connect", "--", "SMEMBERS", "written")
+        assert "master: redis1" not in stored.err
+        assert written() <= {*re.findall(r"\d+", stored.out)}
+
+    def test_dead_webhook_and_stopped_copy_show(self, operator):
+        operator.edit("[monitor]", "[monitor]\nnotify = 'curl -fsSL http://127.0.0.1:9/TOKEN'\n")
+        operator.edit("[backup]", "[backup]\nafter = 'touch copying; sleep 600'\n")
+        assert re.search("alerts do not arrive.*127.0.0.1 port 9", operator.run("up").out)
+        operator.shell("systemctl start --no-block redis-ha-backup")
+        wait_until(
+            lambda: "copying" in operator.shell(f"ls {operator.home}"), what="a copy", timeout_s=90
+        )
+        operator.shell("systemctl stop redis-ha-backup")
+        status = operator.run("status", "--json").out
+        assert "alerts do not arrive" in status
+        assert "the last backup was not copied" in status
+
+    def test_own_commands_send_no_alert(self, operator):
+        operator.edit("touch copying; sleep 600", "true")
+        operator.edit("[monitor]\nnotify = 'curl -fsSL http://127.0.0.1:9/TOKEN'\n", MONITOR)
+        assert "do not arrive" not in operator.run("up").out
+        operator.take_backup()
+        wait_until(
+            lambda: "RESOLVED: the last backup" in "".join(operator.messages()),
+            what="the end of the alert",
+            timeout_s=180,
+        )
+        operator.edit("down_after_ms = 2500", "down_after_ms = 3000")
+        operator.run("provision.sentinel", "--yes")
+        for _ in range(2):
+            operator.run("restore", "app1:latest", "--confirm", operator.name)
+        operator.run("restart", "--rolling")
+        operator.expect_silence()
+        operator.expect_silence()
 
 
 class TestNamedSets:

@@ -2,9 +2,10 @@
 
 import pytest
 
+from redis_ha import ports
 from tests.manual.conftest import installed, reader, wheel
 from tests.manual.reader import Reader, steps
-from tests.suites.support.machines import Machines, enter_servers, new_machines
+from tests.suites.support.machines import JUMP, Machines, enter_servers, new_machines
 from tests.unit.docs.pages import page
 
 __all__ = ["installed", "reader", "wheel"]
@@ -16,7 +17,10 @@ machines = pytest.fixture(name="machines")(new_machines)
 def test_page_leads_to_a_tested_failover(reader: Reader, machines: Machines) -> None:
     init, *rest = steps(page("docs/production.md"))
     reader.follow(init)
-    enter_servers(reader, machines)
+    address = machines.addresses[JUMP]
+    access = f'[access]\ntls = true\nallow_from = ["{ports.own_address(address)}"]\n'
+    app1 = f'[[nodes]]\nname = "app1"\naddress = "{address}"\nroles = ["proxy", "monitor"]\n'
+    enter_servers(reader, machines, access + app1)
     try:
         outputs = [reader.follow(step) for step in rest]
     finally:

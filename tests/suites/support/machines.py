@@ -190,12 +190,16 @@ def prepare(machines: Machines) -> None:
 
 
 def enter_servers(reader: Reader, machines: Machines, tables: str = "") -> None:
-    """Edit the example of `init --production` as the manual says, and accept the host keys."""
+    """Edit the example of `init --production`, and accept the host keys.
+
+    Its application server and `[access]` are deleted, because the suites bring their own.
+    """
     own = machines.inventory(allow='["failover", "down --purge-data"]').inventory.read_text()
     addresses = (address for name, address in machines.addresses.items() if name != JUMP)
     path = reader.folder / "inventories/production.toml"
     text = re.sub(r"^(\[hosts\]|user =|login =).*", "", path.read_text(), flags=re.MULTILINE)
-    text = re.sub(r"192\.0\.2\.\d+", lambda _: next(addresses), text)
+    text = re.sub(r"^(\[access\]|tls =|allow_from =).*", "", text, flags=re.MULTILINE)
+    text = re.sub(r"192\.0\.2\.\d+", lambda _: next(addresses), text.rpartition("[[nodes]]")[0])
     path.write_text(text + own.partition("[[nodes]]")[0] + tables)
     machines.accept_host_keys()
     folder = reader.folder / ".state/production/hosts"

@@ -1,5 +1,7 @@
 """Settings from rendered, rewritten and edited files."""
 
+from pathlib import Path
+
 import pytest
 
 from redis_ha import inventory
@@ -77,7 +79,7 @@ def test_sentinel_of_another_master_is_ignored() -> None:
 FINDINGS = {
     "default": {("client.retry_budget_ms", "note")},
     "fast": {("client.retry_budget_ms", "note"), ("down-after-milliseconds", "risky")},
-    "production.example": set(),
+    "production.example": {("client.retry_budget_ms", "note")},
     "applications.example": {("client.retry_budget_ms", "note")},
     "site": {("client.retry_budget_ms", "note")},
     "two-nodes": {
@@ -100,8 +102,16 @@ def test_shipped_inventories_have_only_known_findings(
     assert {(finding.setting, str(finding.severity)) for finding in findings} == expected
 
 
-def test_production_template_has_no_findings_with_the_hand_over_of_a_new_set() -> None:
-    topology = handover_switch.with_value(inventory.load("production.example"), is_on=True)
+@pytest.mark.parametrize(
+    ("size", "timeout_ms"), [("2gb", 41000), ("256mb", 10000), ("8gb", 164000)]
+)
+def test_production_template_has_no_findings_with_the_hand_over_of_a_new_set(
+    tmp_path: Path, size: str, timeout_ms: int
+) -> None:
+    text = (inventory.INVENTORIES / "production.example.toml").read_text().replace("2gb", size)
+    (path := tmp_path / "production.toml").write_text(f"{text}[client]\nretry_budget_ms = 5500\n")
+    topology = handover_switch.with_value(inventory.load(str(path)), is_on=True)
+    assert topology.sentinel.failover_timeout_ms == timeout_ms
     settings = read_settings(topology, files.planned_texts(topology))
     assert [*check_settings(settings), *guarantee(settings)] == []
 

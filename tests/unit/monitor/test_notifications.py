@@ -226,7 +226,7 @@ class Webhook(BaseHTTPRequestHandler):
 
 @pytest.mark.programs("curl")
 @pytest.mark.parametrize("status", [200, 302, 308, 500])
-@pytest.mark.parametrize("path", ["docs/monitoring.md"])
+@pytest.mark.parametrize("path", ["docs/monitoring.md", "inventories/production.example.toml"])
 def test_recipes_take_only_a_success_for_delivered(post, path, status):
     recipes = re.findall(r"(curl .*) https://", (PROJECT / path).read_text())
     with HTTPServer(("127.0.0.1", 0), Webhook) as server:

@@ -8,8 +8,8 @@ import pytest
 
 from redis_ha.backup.result import BackupResult
 from redis_ha.inventory.access import Access
-from redis_ha.inventory.model import Monitor
-from redis_ha.monitor import credentials, delivery, reading, symptoms
+from redis_ha.inventory.model import Backup, Monitor
+from redis_ha.monitor import credentials, delivery, reading, setup, symptoms
 from redis_ha.monitor.trends import Trends
 from redis_ha.nodes import audit
 from redis_ha.nodes.accounts import Phase
@@ -141,3 +141,17 @@ def test_status_reports_the_backups_and_messages_of_an_installed_monitor(fake, n
     monkeypatch.setattr(findings, "read_file", lambda *_: "[Unit]")
     kinds = [warning.kind for warning in findings.diagnose(fake.environment)]
     assert kinds == ["backup_not_copied", "backup_late", "not_delivered"]
+
+
+@pytest.mark.usefixtures("in_production", "node")
+@pytest.mark.parametrize(
+    ("notify", "after", "expected"),
+    [
+        ("", "", ["alerts", "backups"]),
+        ("curl -fsS http://localhost/hook", "copy", ["monitor.notify"]),
+        ("curl -fsSL --max-redirs 0 http://localhost/hook", "copy", []),
+    ],
+)
+def test_open_steps_name_what_a_person_has_to_provide(fake, notify, after, expected):
+    fake.change(Monitor(notify=notify), Backup(after=after))
+    assert [step.setting for step in setup.open_steps(fake.environment)] == expected

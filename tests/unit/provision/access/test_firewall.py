@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from redis_ha import inventory, ports
-from redis_ha.errors import NotApplicable, RedisHaError, Unreachable
+from redis_ha.errors import ConfirmationNeeded, NotApplicable, RedisHaError, Unreachable
 from redis_ha.inventory.access import Access
 from redis_ha.nodes.environment import Environment
 from redis_ha.ports import Reachability
@@ -21,6 +21,12 @@ from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.unit import builders
 
 OPERATOR = "10.213.7.1"
+CONNECTIONS = """\
+0 0 10.213.7.11:6379 10.213.7.12:40000
+0 0 [::ffff:10.213.7.11]:26379 [::ffff:192.0.2.7]:40000
+0 0 10.213.7.11:6379 198.51.100.9:40000
+0 0 10.213.7.11:22 198.51.100.1:40000
+"""
 SERVERS = ["redis1", "redis2", "redis3"]
 
 
@@ -42,6 +48,8 @@ class Machine:
             raise Unreachable(f"{self.name}: no SSH")
         if argv[0] == "printenv":
             return Output(argv, 0, f"{OPERATOR} {self._port} {self.ssh_address} 22\n")
+        if argv[0] == "ss":
+            return Output(argv, 0, CONNECTIONS)
         word = argv[2] if argv[0] == "bash" else argv[0]
         if word == "check":
             return Output(argv, 0, f":: firewall {self._state}\n")
@@ -228,3 +236,14 @@ def test_rules_that_block_a_peer_are_reverted_at_once(tmp_path, monkeypatch):
     with pytest.raises(RedisHaError, match="redis1: web1 could not connect"):
         apply(machines(tmp_path, log, "192.0.2.0/24")[0])
     assert log == ["redis1 try 40000", "redis1 revert"]
+
+
+def test_adopted_servers_lock_out_no_client_without_a_question(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log: list[str] = []
+    built, _ = machines(tmp_path, log, "192.0.2.0/24")
+    monkeypatch.setattr(firewall, "is_adopted", lambda _: True)
+    with pytest.raises(ConfirmationNeeded, match=r"clients at 198\.51\.100\.9; add them"):
+        firewall.apply(built, print, print, is_check=False, confirm=lambda _: False)
+    assert log == []
