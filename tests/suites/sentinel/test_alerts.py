@@ -134,6 +134,16 @@ def test_sentinels_may_restart_for_two_renewals_and_a_restore(tmp_path, server, 
     check_rule(tmp_path, "Restarting", {series: values}, restarts + 2, alerts)
 
 
+@pytest.mark.parametrize(("running", "alerts"), [("1x19 0x20", 0), ("0x40", 1)])
+def test_restarts_of_a_command_raise_no_alert(tmp_path, running, alerts):
+    uptimes = "900+15x3 " + "5+15x3 " * 4 + "65+15x20"
+    series = {
+        'redis_ha_uptime_seconds{server="redis1"}': uptimes,
+        "redis_ha_command_running": running,
+    }
+    check_rule(tmp_path, "Restarting", series, minute=8, alerts=alerts)
+
+
 @pytest.mark.parametrize("name", SERIES)
 def test_rule_tells_an_outage_from_planned_work(tmp_path, name):
     series, planned, outage = SERIES[name]
