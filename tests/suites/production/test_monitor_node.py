@@ -109,6 +109,11 @@ class TestFromCheckout:
         containers.start(nodes)
         containers.prepare(operator.machines)
         operator.shell("test ! -e /var/lib/redis", "server1")
+        for task, status in (("status", 1), ("up", 2)):
+            result = operator.attempt(task)
+            text = " ".join((result.out + result.err).split())
+            assert result.status == status, text
+            assert re.search(r"up --from app1:\S+.*newest good backup \(2 keys\)", text), text
         operator.run("up", "--from", "app1:latest")
         assert "kept" in operator.run("connect", "--", "GET", "session").out
         assert operator.take_backup() == 2
