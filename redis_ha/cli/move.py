@@ -109,8 +109,7 @@ def _next_steps(environment: Environment, source: Source, *, has_variable: bool)
         ]
     steps = [
         "Switch the applications to the set. The source rejects their writes.",
-        f"Stop and disable the old server at {source.address.endpoint}: after a restart, it would "
-        "take writes again.",
+        f"Stop and disable the old server at {source.address.endpoint}.",
     ]
     if has_variable:
         steps.append(f"Unset {VARIABLE}: other commands would use it as the set's password.")

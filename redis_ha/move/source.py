@@ -171,6 +171,11 @@ class Source:
         if not reply.startswith(("NOREPLICAS", "NOPERM")) or not self.is_closed:
             raise CheckFailed(f"still takes writes with `{MIN_REPLICAS} {CLOSED}`", server=NAME)
 
+    def save_settings(self) -> str:
+        """Make it write its running settings to its file; return its error, if any."""
+        with self.connect() as client:
+            return error_reply(client, "CONFIG", "REWRITE")
+
     def reopen(self, min_replicas: int) -> None:
         """Revert `close`, unless a restart or an operator has already done that."""
         if self.setting(MIN_REPLICAS) == str(CLOSED):

@@ -12,6 +12,7 @@
 6. Remove the gates, and promote the first node. The others are held, so no write is confirmed
    before the guards have written a mark.
 7. Start the guards, and once the replicas have joined, the Sentinels.
+8. Have the source save its refusal, so that it outlasts a restart.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -33,7 +34,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import Log
 from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.sentinel import NAME as SENTINEL
-from redis_ha.text import endpoint
+from redis_ha.text import endpoint, printable
 from redis_ha.wait import poll, wait_until
 
 CATCH_UP_S = 10
@@ -118,6 +119,19 @@ def reopen_source(environment: Environment, log_in: Callable[[], Source], log: L
         ) from None
     record.save(environment.folder, phase=Phase.COPYING)
     log("the switch did not happen, and the source takes writes again")
+
+
+def keep_closed(source: Source, log: Log) -> None:
+    """Have a closed source save its refusal. The move is done, so a failure is only a warning."""
+    try:
+        error = source.save_settings()
+    except RedisHaError as failure:
+        error = failure.diagnosis.statement
+    if error:
+        log(
+            f"warning: the source cannot save its refusal ({printable(error)}), so it would take "
+            "writes again after a restart: stop and disable it"
+        )
 
 
 def check_source(source: Source, record: MoveRecord) -> bool:

@@ -87,8 +87,10 @@ class MoveRecord:
 
     @property
     def reopen_advice(self) -> str:
-        loss = ", without those that the set has taken" if self.is_promoted else ""
-        return f"`{self.reopen_command}` lets it take writes again{loss}"
+        advice = f"`{self.reopen_command}` lets it take writes again"
+        if not self.is_promoted:
+            return advice
+        return f"{advice}, without those that the set has taken; CONFIG REWRITE then saves that"
 
     @property
     def diagnosis(self) -> Diagnosis:

@@ -68,6 +68,8 @@ def _repeat(
     current = record.with_login_of(wanted)
     if switch.check_source(source, current):
         record = current.save(run.environment.folder)
+        if record.phase is not Phase.DONE:
+            switch.keep_closed(source, run.log)
     if record.phase is not Phase.DONE:
         with display:
             _start_with_copy(run, record)
@@ -187,6 +189,7 @@ def _copy_and_switch(
             record.save(folder, run_id="")
     switch.promote(environment)
     switch.start_services(environment)
+    switch.keep_closed(source, run.log)
     record.save(folder, phase=Phase.DONE)
     if poll(lambda: takes_writes(environment), timeout_s=switch.JOIN_S):
         run.log("the source rejects writes, and the set takes them")

@@ -42,7 +42,7 @@ def add_lines(nodes, *lines):
 
 
 def test_repeated_move_asks_the_source(source, nodes):
-    succeeded(nodes.inv(*MOVE))
+    assert "cannot save its refusal" in succeeded(nodes.inv(*MOVE)).err  # it has no file
     result = succeeded(nodes.inv(*MOVE))
     assert "Nothing was copied" in result.out
     with nodes.client() as client:
@@ -239,3 +239,13 @@ def test_bundled_module_is_refused_only_while_it_is_used(tmp_path, source, nodes
     source("DEL", "document")
     succeeded(nodes.inv(*MOVE))
     assert nodes.has("redis1", "old")
+
+
+def test_source_with_a_file_stays_closed_after_a_restart(source, nodes):
+    source.stop()
+    source.config = "maxclients 500"
+    source.start()
+    assert "cannot save its refusal" not in succeeded(nodes.inv(*MOVE)).err
+    source.config = (source.folder / "redis.conf").read_text()
+    source.restart_empty()
+    assert not source.takes_writes()

@@ -68,6 +68,7 @@ class SourceServer:
     server: servers.Server = REDIS_7
     tls: Mapping[str, object] = field(default_factory=dict)
     process: subprocess.Popen | None = None
+    config: str = ""
 
     @property
     def url(self) -> str:
@@ -88,7 +89,7 @@ class SourceServer:
             *("--requirepass", self.password, *self.options),
         )
         self.process = bare_server.start(
-            self.folder, self.host, PORT, flags=flags, variables=provided(self.server)
+            self.folder, self.host, PORT, self.config, flags=flags, variables=provided(self.server)
         )
         wait_until(self._answers, what="the source answers", timeout_s=30)
 
