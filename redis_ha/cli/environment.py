@@ -156,6 +156,8 @@ def up(
         move_in.forget_unstarted(environment)
         if is_move:
             summary = move.move(run, from_, steps, password_file=password_file, ca=ca, yes=yes)
+            environment = environment.with_values_of_nodes()  # it has the source's policy now
+            run = replace(run, environment=environment)
         elif data_from and not backup:
             move.keep_copy(run, steps)
         result = lifecycle.up(run, backup=backup, display=steps)
