@@ -48,7 +48,7 @@ def key_counts(nodes):
     counts = []
     for name in NODES:
         with nodes.client(name) as client:
-            counts.append(client.dbsize())
+            counts.append(client.info("keyspace").get("db0", {}).get("keys", 0))
     return counts
 
 
