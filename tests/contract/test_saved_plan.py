@@ -37,10 +37,10 @@ def test_plan_is_applied_only_while_nothing_else_has_changed(bare: Inv, tmp_path
         opened(str(bare.inventory), "local") as environment,
         redis_client(environment, environment.node("redis1")) as client,
     ):
-        client.config_set("appendfsync", "no")
+        client.config_set("tcp-keepalive", "0")
         assert "the running redis of redis1" in refusal()
         assert client.info()["maxmemory"] == 100 << 20
-        client.config_set("appendfsync", "everysec")
+        client.config_set("tcp-keepalive", "60")
         applied = bare("provision", "--plan", str(plan))
         assert applied.status == 0, applied.err
         assert client.info()["maxmemory"] == 200 << 20

@@ -86,7 +86,8 @@ def test_key_from_a_command_decrypts_a_backup(inv, target, task):
 
 
 @covers("backup monitor --credentials")
-def test_credentials_replace_the_state_folder(inv, fake, task, tmp_path):
+def test_credentials_replace_the_state_folder(inv, fake, task, tmp_path, monkeypatch):
+    monkeypatch.setattr("redis_ha.monitor.services.UNFIT_FOLDERS", {})  # no unit runs here
     fake.change(Backup(folder=str(tmp_path)))
     inv("monitor.services --to units")
     lose_folder(fake)

@@ -20,8 +20,11 @@ from tests.suites.support.small_disks import filled, rewrite, small_disks
 
 NETWORK = 185
 FILES = "appendonlydir/*.incr.aof"
-TABLES = '[redis.directives]\nreplica-ignore-disk-write-errors = "yes"\n'
-"""By default, a replica gets a hole only if no second write arrives in time to make it exit."""
+TABLES = """[redis]
+appendfsync = "everysec"
+directives = { replica-ignore-disk-write-errors = "yes" }
+"""
+"""By default, only the master can get a hole: a replica exits instead."""
 VALUE = "\r\n\0\0\0*1\r\n$4\r\nPING\r\n"
 """It looks like a hole."""
 EVERY_SERVER = [pytest.param(one, id=one.name, marks=pytest.mark.night) for one in SERVERS]

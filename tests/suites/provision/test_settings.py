@@ -280,11 +280,11 @@ def test_a_setting_that_needs_a_restart_is_changed_on_the_master_last(
 def test_a_switchover_saves_only_the_new_roles(environment: Environment) -> None:
     for node in environment.redis_nodes:
         assert not set_error(environment, node, "maxmemory", "100mb")
-        assert not set_error(environment, node, "appendfsync", "always")
+        assert not set_error(environment, node, "tcp-keepalive", "30")
     expected = sorted(
         f"{node.name} {name}"
         for node in environment.redis_nodes
-        for name in ("appendfsync", "maxmemory")
+        for name in ("tcp-keepalive", "maxmemory")
     )
     switchover.switch_over(environment)
     assert sorted(runtime_changes(environment)) == expected
