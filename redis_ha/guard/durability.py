@@ -49,4 +49,4 @@ class Durability:
         if replicas - self._durable or not self._own.min_replicas:
             # With `always`, a full disk would end the process.
             return ALWAYS if self._own.info["aof_last_write_status"] == "ok" else ""
-        return EVERYSEC if replicas and self._own.settings["appendfsync"] == ALWAYS else ""
+        return EVERYSEC if replicas else ""

@@ -17,6 +17,7 @@ from redis_ha.provision import records
 from redis_ha.provision.records.diff import differences
 from redis_ha.provision.records.files import ACCESS, Record, Records
 from redis_ha.provision.records.keys import tables_of
+from redis_ha.roles.adopted import is_adopted
 from redis_ha.roles.redis import Redis
 from redis_ha.text import printable
 from redis_ha.verdict import installed
@@ -42,7 +43,11 @@ def compare(environment: Environment, recorded: Records | Diagnosis, verdict: Ve
     if blank := _blank_servers(environment, verdict):
         return replace(verdict, findings=[blank], connectivity_problem=None)
     faults = [
-        *installed.diagnose_durability(verdict.snapshot, _redis_tables(environment, recorded)),
+        *installed.diagnose_durability(
+            verdict.snapshot,
+            _redis_tables(environment, recorded),
+            is_adopted=is_adopted(environment.topology),
+        ),
         *installed.diagnose_guards(environment, verdict.snapshot),
     ]
     verdict = replace(verdict, findings=[*verdict.findings, *faults])

@@ -16,9 +16,13 @@ from redis_ha.roles import guard
 from redis_ha.roles.redis import Redis
 
 APPLY = f"`{CMD} up` applies the inventory"
+SYNCS = ("no", "everysec", "always")
+"""The values of `appendfsync`, the weakest first."""
 
 
-def diagnose_durability(snapshot: Snapshot, wanted: Sequence[Redis]) -> Iterator[Diagnosis]:
+def diagnose_durability(
+    snapshot: Snapshot, wanted: Sequence[Redis], *, is_adopted: bool
+) -> Iterator[Diagnosis]:
     """Yield the servers that protect writes less than they should.
 
     Args:
@@ -32,17 +36,19 @@ def diagnose_durability(snapshot: Snapshot, wanted: Sequence[Redis]) -> Iterator
         for table in wanted
     ]
     for server in running:
-        first, *others = ([*weaker_settings(server.settings, table)] for table in tables)
+        sync = "no" if is_adopted else "always" if server.link == "up" else "everysec"
+        first, *others = ([*weaker_settings(server.settings, table, sync)] for table in tables)
         if weaker := [setting for setting in first if all(setting in other for other in others)]:
             problem = f"runs with `{'`, `'.join(weaker)}`, so confirmed writes can be lost"
             yield Diagnosis(problem, server.name, server.name, APPLY, Kind.WEAK_DURABILITY)
 
 
-def weaker_settings(running: Mapping[str, str], wanted: Redis) -> Iterator[str]:
+def weaker_settings(running: Mapping[str, str], wanted: Redis, default_sync: str) -> Iterator[str]:
     """Yield the settings of a server that are less durable than a table, with their values."""
-    replicas = wanted.min_replicas_to_write
+    replicas, sync = wanted.min_replicas_to_write, wanted.appendfsync or default_sync
     is_weaker = {
         "appendonly": wanted.is_append_only and running.get("appendonly") == "no",
+        "appendfsync": SYNCS.index(running.get("appendfsync", sync)) < SYNCS.index(sync),
         "min-replicas-to-write": int(running.get("min-replicas-to-write", replicas)) < replicas,
         "min-replicas-max-lag": replicas > 0 and running.get("min-replicas-max-lag") == "0",
     }

@@ -45,6 +45,21 @@ def test_default_follows_a_switchover_and_is_no_drift(fake):
     assert values(fake) == {"everysec"}
 
 
+def test_server_that_syncs_less_than_it_should_is_not_healthy(fake):
+    change(fake, appendfsync="always")
+    fake.provision()
+    fake.master.settings["appendfsync"] = "everysec"
+    assert "runs with `appendfsync everysec`" in fake.status()["problems"][0]
+    fake.provision()
+    assert fake.status()["problems"] == []
+
+
+def test_replica_without_a_guard_must_sync_each_write_too(fake):
+    fake.machine("redis2").stop("guard")
+    fake.redis("redis2").settings["appendfsync"] = "everysec"
+    assert "redis2 runs with `appendfsync everysec`" in str(fake.status()["problems"])
+
+
 def adopt(empty, value):
     fake = sets.foreign(empty)
     for name in fake.world.machines:
