@@ -53,7 +53,7 @@ configure() (
 	stub systemctl 'exit 1'
 	run configure take_backup
 	[ "$status" -eq 0 ]
-	[[ $output == 'note warning: the backup failed'* ]]
+	[[ ${lines[1]} == 'note warning: the backup failed'* ]]
 }
 
 @test "removal keeps other people's units, and backups even beside the program" {
