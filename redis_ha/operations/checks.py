@@ -1,13 +1,14 @@
 """The `sentinel` and `write-and-read` checks, and the switch back to the preferred master."""
 
 import secrets
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import asdict, dataclass
 from itertools import cycle, starmap
 from statistics import median, quantiles
 from typing import Any
 
 import redis
+from redis.exceptions import MasterDownError
 
 from redis_ha.cluster.changing import hung, switchover, wait
 from redis_ha.cluster.judging import health
@@ -183,9 +184,14 @@ def write_and_read(environment: Environment, writes: int = WRITES) -> Replicatio
 def _replication_delay_ms(master: redis.Redis, replica: redis.Redis, name: str, key: str) -> float:
     master.set(key, key, ex=EXPIRY_S)
     start_s = now_s()
+
+    def has_arrived() -> bool:
+        with suppress(MasterDownError):  # its link is down
+            return bool(replica.get(key) == key)
+        return False
+
     wait_until(
-        lambda: replica.get(key),
-        accept=lambda value: value == key,
+        has_arrived,
         what=f"{key} arrives on {name}",
         timeout_s=ARRIVES_S,
         interval_s=POLL_S,
