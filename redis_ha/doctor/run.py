@@ -31,7 +31,6 @@ from redis_ha.providers import ExistingMachines, docker_engine
 from redis_ha.provision import files as provision_files
 from redis_ha.provision import machines, runtime_drift
 from redis_ha.roles.adopted import is_adopted
-from redis_ha.roles.redis import guard_settings
 from redis_ha.tool import Tool, locate
 from redis_ha.verdict import differences
 from redis_ha.verdict.model import Verdict
@@ -225,7 +224,7 @@ def examine_settings(environment: Environment, snapshot: Snapshot | None) -> lis
             *_small_machines(environment),
         ]
         findings["run time"] = differences.node_differences(
-            snapshot, {setting.name for setting in changed} | guard_settings(environment.topology)
+            snapshot, {setting.name for setting in changed}
         )
         if texts and changed and not missing:
             reported = {*findings["inventory"], *findings["nodes"]}

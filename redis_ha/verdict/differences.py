@@ -143,6 +143,8 @@ def _differs(name: str, server: RedisState, master: RedisState) -> bool:
     value, expected = server.settings.get(name), master.settings[name]
     if value is None or value == expected:
         return False
+    if master.is_held and (name, expected, value) == ("appendfsync", "everysec", "always"):
+        return False  # the guards set it by role
     first, second = (config_file.parse_config(f"{name} {text}") for text in (value, expected))
     return first != second
 

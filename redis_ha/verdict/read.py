@@ -36,7 +36,6 @@ from redis_ha.providers import EXISTING, ExistingMachines
 from redis_ha.provision import programs, runtime_drift
 from redis_ha.provision.access import firewall
 from redis_ha.roles.guard import NAME as GUARD
-from redis_ha.roles.redis import guard_settings
 from redis_ha.verdict import applied, changes, of_roles
 from redis_ha.verdict.differences import node_differences
 from redis_ha.verdict.model import Verdict
@@ -133,8 +132,7 @@ def _judge(
     findings += certificates.ca_warnings(environment, served)
     findings += old_votes.warnings(snapshot)
     findings += memory.warnings(snapshot, environment.topology.table(Monitor).precious)
-    ignored = {*known, *guard_settings(environment.topology)}
-    findings += [finding.diagnosis for finding in node_differences(snapshot, ignored)]
+    findings += [finding.diagnosis for finding in node_differences(snapshot, known)]
     verdict = Verdict(snapshot, findings, failover.obstacles(), failover.successors, served=served)
     return _without_guesses(verdict)
 
