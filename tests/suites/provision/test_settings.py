@@ -242,7 +242,7 @@ def test_an_invalid_value_is_an_error_and_changes_nothing(environment: Environme
     object.__setattr__(new, "maxmemory_policy", "none")  # the inventory would refuse this value
     # A derived lag would make the table again, and so check it.
     topology = replace(environment.topology.with_tables(new), default_lag_s=None)
-    changed = replace(environment, topology=topology)
+    changed = replace(environment, topology=topology, assumed_keys=frozenset())
     message = r"redis refuses its configuration: .*maxmemory-policy none.* one of"
     with pytest.raises(RedisHaError, match=message):
         provision_servers(changed)
