@@ -132,7 +132,7 @@ def change_inventory(inventory: Inventory, chance: Random, most: int = 2) -> Inv
 def consistent(inventory: Inventory) -> Inventory:
     """Return an inventory whose quorum and number of replicas fit its nodes."""
     quorum = len(inventory.nodes) // 2 + 1
-    replicas = min(1, len(inventory.redis_nodes) - 1)
+    replicas = len(inventory.redis_nodes) // 2
     return inventory.with_tables(
         replace(inventory.sentinel, quorum=quorum),
         replace(inventory.redis, min_replicas_to_write=replicas),
