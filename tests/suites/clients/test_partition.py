@@ -58,7 +58,8 @@ def test_recipes_find_the_new_master_and_read_no_old_data(
                 for name, state in clients.items()
                 if max(state.times) < failover + FOLLOWS_S
             }
-    lines = (f"{name} works again after {delay_s:.1f} s" for name, delay_s in delays_s.items())
+    working = (name for name in delays_s if name not in idle)
+    lines = (f"{name} works again after {delays_s[name]:.1f} s" for name in working)
     request.config.stash.setdefault(SUMMARY, []).extend(lines)
     assert idle.keys() == {STAYS}, idle
     assert max(delays_s[name] for name in delays_s.keys() - {SLOW}) < FOLLOWS_S, delays_s
