@@ -68,7 +68,7 @@ look() {
 
 # writes_unmounted PID - whether Redis still writes to the unmounted file system
 writes_unmounted() {
-	find "$PROC/$1/fd" -lname '/appendonly.*' 2>/dev/null | grep -q .
+	[ -n "$(find "$PROC/$1/fd" -lname '/appendonly.*' 2>/dev/null)" ]
 }
 
 # The file system disappears with the Redis process.

@@ -30,7 +30,7 @@ FOLDERS=(
 # group - add the account to the web server's group: new sub-folders would lose the setgid bit otherwise
 group() {
 	[ -z "$ROOT" ] || return 0
-	if id -nG "$ACCOUNT" | grep -qw "$READER"; then
+	if grep -qw "$READER" <<<"$(id -nG "$ACCOUNT")"; then
 		report group ok
 		return
 	fi

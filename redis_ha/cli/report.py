@@ -99,7 +99,7 @@ def _as_record(recheck: Recheck) -> dict[str, Any]:
 
 def verdicts(series: DrillSeries) -> Table:
     """Return a row for each round: the recorded verdict and today's."""
-    rows = []
+    rows: list[tuple[object, ...]] = []
     for recheck in series.rechecks:
         recorded, today = recheck.recorded, recheck.today
         name = (_fault_name(recheck), recorded.target, recorded.provider)

@@ -22,7 +22,7 @@ PROCESSES=(--process redis=redis.service --process mariadb=mariadb.service --pro
 setup() {
 	create_node
 	project=$BATS_TEST_TMPDIR/project
-	cp -r "$provision" "$project"
+	cp -R "$provision" "$project"
 	sed -E -i 's#(^|[ "=(>:'"'"']|\$ROOT)/(etc|opt|srv|usr|var|lib|proc/sys|sys)\b#\1'"$machine"'/\2#g' "$project"/*/*.sh
 	add_file /etc/redis/redis.conf new restart redis
 	add_file /etc/systemd/system/redis-guard.service new restart redis

@@ -12,7 +12,7 @@ setup() {
 	timer=$BATS_TEST_TMPDIR/timer
 	running=$BATS_TEST_TMPDIR/running
 	mkdir -p "$machine"/{run,etc/systemd/system} "$files"
-	cp -r "$BATS_TEST_DIRNAME/../../provision" "$BATS_TEST_TMPDIR"
+	cp -R "$BATS_TEST_DIRNAME/../../provision" "$BATS_TEST_TMPDIR"
 	script=$BATS_TEST_TMPDIR/provision/access/firewall.sh
 	sed -E -i "s#^([A-Z_]+)=/(run|etc|usr)/#\1=$machine/\2/#" "$script" "${script%/*}"/{firewalld,../common/layout}.sh
 	rules=$machine/etc/redis-ha/firewall.nft

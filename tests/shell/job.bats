@@ -8,7 +8,7 @@ setup() {
 	unset GITHUB_ACTIONS GITHUB_STEP_SUMMARY IMAGE_FILE
 	mkdir -p "$BATS_TEST_TMPDIR/checkout/reports/running"
 	cd "$BATS_TEST_DIRNAME/../.." || return
-	cp -r --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
+	cp -R --parents .ci provision/common docker/node/rootfs/usr/local/lib/node "$BATS_TEST_TMPDIR/checkout"
 	job=$BATS_TEST_TMPDIR/checkout/.ci/job
 	use_stubs
 	stub git 'echo /checkout/.git'

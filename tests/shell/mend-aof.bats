@@ -29,7 +29,7 @@ mend() {
 
 @test "only zeros at the end of the last append-only file are removed" {
 	aof '$3\r\na\0b\r\n'
-	cp -r "$aof" "$BATS_TEST_TMPDIR/before"
+	cp -R "$aof" "$BATS_TEST_TMPDIR/before"
 	head -c 5000 /dev/zero >>"$aof/a.4.incr.aof"
 	mend
 	[ "$output" = 'removed 5000 zeros from the end of a.4.incr.aof: a power loss had interrupted its last write' ]

@@ -71,7 +71,7 @@ systemd() {
 project() {
 	project=$BATS_TEST_TMPDIR/project
 	mkdir -p "$project"
-	cp -r "$provision"/{commander,common,redis,proxy,web} "$project"
+	cp -R "$provision"/{commander,common,redis,proxy,web} "$project"
 	sed -E -i 's#(^|[ "=(>]|\$ROOT)/(etc|opt|var|lib/systemd|usr/lib/systemd|usr/sbin/policy)#\1'"$machine"'/\2#g' \
 		"$project"/*/*.sh
 }

@@ -205,7 +205,7 @@ start_daemon() {
 	printf 'ADDRESS=198.51.100.7\nDNS=198.51.100.1\n' >"$leases/3"
 	names
 	[ "$(cat "$conf")" = $'nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 198.51.100.1' ]
-	rm "$leases"/*
+	rm "${leases:?}"/*
 	names
 	[ "$(wc -l <"$conf")" -eq 3 ]
 }

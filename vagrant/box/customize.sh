@@ -30,8 +30,8 @@ GENERATORS=(
 )
 
 files() {
-	(cd "$NODE" && cp -r --parents "${SHARED[@]}" "$1")
-	cp -r "$here/rootfs/." "$1"
+	(cd "$NODE" && cp -R --parents "${SHARED[@]}" "$1")
+	cp -R "$here/rootfs/." "$1"
 	find "$here/rootfs" -mindepth 1 -printf '%P\0' | while IFS= read -r -d '' name; do
 		chmod u=rwX,go=rX "$1/$name"
 		chown -h root:root "$1/$name"
