@@ -1,6 +1,6 @@
 """A Redis environment for TYPO3 that is created, broken on purpose and measured."""
 
-__version__ = "0.11.1"
+__version__ = "0.12.0"
 """The number of this release; the TYPO3 extension has this number too."""
 COMMIT = "%ct %H %(describe:tags=true,match=v*)"
 """The format of time, hash and tag, here and in `.git_archival.txt`."""

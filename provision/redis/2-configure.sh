@@ -41,14 +41,14 @@ skip_gated() {
 	PROCESSES=("${started[@]}")
 }
 
-# A guard before 0.11.1 releases its server at SIGTERM, and Sentinel could then make it copy older data.
+# A guard before 0.12.0 releases its server at SIGTERM, and Sentinel could then make it copy older data.
 # So it gets SIGKILL. That is recorded first, because the new files no longer tell its release.
 note_old_guard() {
 	local release=0
 	[[ -z $CHECK && " ${PROCESSES[*]} " == *" guard "* ]] || return 0
 	[ -e "$ROOT$SET_SCRIPTS/redis-guard" ] || [ -e "$ROOT$SET_SCRIPTS/guard.sh" ] || return 0
 	read -r release 2>/dev/null <"$ROOT$SET_SCRIPTS/release" || true
-	printf '%s\n' 0.11.1 "$release" | sort -CV || save_pending old-guard kill
+	printf '%s\n' 0.12.0 "$release" | sort -CV || save_pending old-guard kill
 }
 
 kill_old_guard() {

@@ -138,12 +138,12 @@ prepare() {
 	add_file "$scripts/release" 0.10.0 nothing -
 	configure --process guard=redis-guard.service
 	refute grep -q 'stop redis1:guard' "$calls"
-	for release in 0.11.1 0.12.0 1.0.0; do
+	for release in 0.12.0 0.12.1 1.0.0; do
 		change_file "$scripts/release" "$release"
 		change_file "$scripts/redis-guard" "$release"
 		configure --process guard=redis-guard.service
 		[ "$status" -eq 0 ]
-		[ "$(grep -c 'stop redis1:guard' "$calls")" -eq "$([ "$release" = 0.11.1 ] && echo 1 || echo 0)" ]
+		[ "$(grep -c 'stop redis1:guard' "$calls")" -eq "$([ "$release" = 0.12.0 ] && echo 1 || echo 0)" ]
 		[ ! -e "$root/var/lib/redis-ha/due/old-guard" ]
 	done
 }
