@@ -149,9 +149,7 @@ def _client_command(environment: Environment, kind: str, *flags: str) -> tuple[s
 def _find_node_js() -> str:
     if program := tool.locate("node"):
         return program
-    raise RedisHaError(
-        "Node.js is not installed on this machine (Debian: `apt-get install nodejs npm`)"
-    )
+    raise RedisHaError("Node.js is not installed on this machine; install version 26, with npm")
 
 
 def _php_command(environment: Environment, *flags: str) -> tuple[str, ...]:

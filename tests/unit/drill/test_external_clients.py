@@ -48,7 +48,8 @@ def test_version_of_redis_py_is_reported(tmp_path: Path) -> None:
 def test_ioredis_client_needs_node_js(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tool, "locate", lambda _: None)
     with pytest.raises(
-        RedisHaError, match=r"^--clients: ioredis: Node.js is not installed on this machine \(De"
+        RedisHaError,
+        match=r"^--clients: ioredis: Node.js is not installed on this machine; install",
     ):
         load.require_clients(builders.folders(tmp_path), ["ioredis"])
 
