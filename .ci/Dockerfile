@@ -2,19 +2,20 @@
 # Use only instructions of the legacy builder, so that Docker needs no plugin.
 
 # This stage is enough to list the jobs.
-FROM debian:bookworm-slim AS python
+FROM python:3.15-slim-bookworm AS python
 COPY docker/node/rootfs/usr/local/lib/node/trust-ca.sh host.crt /tmp/ca/
 RUN set -eu; \
 	if [ -s /tmp/ca/host.crt ]; then \
 		echo 'Acquire::https::CAInfo "/tmp/ca/host.crt";' >/etc/apt/apt.conf.d/99host-ca; \
 	fi; \
 	apt-get -qq update; \
-	DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends ca-certificates python3 >/dev/null; \
+	DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends ca-certificates >/dev/null; \
 	sh /tmp/ca/trust-ca.sh /tmp/ca/host.crt; \
 	rm -rf /tmp/ca /etc/apt/apt.conf.d/99host-ca
 ENV LANG=C.UTF-8 NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt
 
 FROM python AS job
+COPY --from=node:26-bookworm-slim /usr/local/ /usr/local/
 # Debian has no package of it. The tests fetch newer servers from conda-forge with it.
 COPY --from=mambaorg/micromamba:2.3.2 /bin/micromamba /usr/local/bin/
 COPY .ci/install .ci/packages /tmp/install/.ci/

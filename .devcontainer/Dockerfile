@@ -1,14 +1,18 @@
 # A Linux for laptops with macOS or Windows: local nodes, the web node with TYPO3, the console, and SSH to production servers.
 # It needs no privileges. docs/installation.md has the line for `docker run`.
-ARG BASE_IMAGE=debian:trixie-slim
+ARG BASE_IMAGE=python:3.15-slim-trixie
+ARG NODE_IMAGE=node:26-trixie-slim
+FROM ${NODE_IMAGE} AS node
+
 FROM ${BASE_IMAGE}
+COPY --from=node /usr/local/ /usr/local/
 
 # Redis itself comes with ./inv. socat brings the pages of nodes to the laptop's browser.
 RUN set -eu; \
 	apt-get update; \
 	DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-		age ca-certificates composer git iproute2 less nginx-light npm openssh-client php-apcu php-cli \
-		php-curl php-fpm php-gd php-intl php-mbstring php-redis php-sqlite3 php-xml php-zip procps python3-venv \
+		age ca-certificates composer git iproute2 less libatomic1 nginx-light openssh-client php-apcu php-cli \
+		php-curl php-fpm php-gd php-intl php-mbstring php-redis php-sqlite3 php-xml php-zip procps \
 		redis-tools socat tini tmux unzip; \
 	rm -r /var/lib/apt/lists/*
 

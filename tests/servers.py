@@ -15,6 +15,8 @@ from redis_ha import proc
 from redis_ha.errors import RedisHaError
 from redis_ha.version import Version, printed
 
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+"""The version that runs the tests. Debian does not have it, so test machines get a copy."""
 FETCH_TIMEOUT_S = 600
 CONDAS = ("micromamba", "mamba", "conda")
 LIBRARIES = ("libatomic1", "libjemalloc2", "liblzf1")
@@ -125,6 +127,14 @@ def _unpack(folder: Path, *words: str) -> None:
 def from_conda_forge(server: Server) -> None:
     """Create a conda environment with the server."""
     create_conda(server.folder, f"{server.version.product.lower()}-server={server.version.number}")
+
+
+def runtime(name: str, version: str) -> Path:
+    """Return the folder of a language's runtime from conda-forge, such as Python 3.9."""
+    folder = cache_folder(f"{name}-{version}")
+    if not folder.exists():
+        create_conda(folder, f"{name}={version}")
+    return folder
 
 
 def create_conda(folder: Path, *packages: str) -> None:

@@ -23,7 +23,7 @@ jobs:
       minutes: 360
 
   # The other jobs run in a container with an engine of their own. This one uses the runner's
-  # kernel settings, Docker and Python, without root, as a reader of the README would.
+  # kernel settings and Docker, without root, as a reader of the README would.
   readme:
     if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
     name: README with Docker on the runner
@@ -35,6 +35,9 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
+        with:
+          python-version-file: .python-version
       - run: ./inv --version
       - run: .venv/bin/pytest tests/manual --night -k readme_with_docker
 

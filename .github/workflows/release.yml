@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: ./inv typo3.extension --to dist
       - name: attach the package, which must have the version of the tag
         run: |

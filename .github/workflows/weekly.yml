@@ -23,9 +23,9 @@ jobs:
       minutes: 360
 
   # These machines have no Redis on the PATH, so the tests use the packaged one
-  pythons:
+  processors:
     if: github.event_name != 'schedule' || !github.event.repository.private || vars.SCHEDULED_TESTS == 'true'
-    name: Python ${{ matrix.python }} on ${{ matrix.machine }}
+    name: local nodes on ${{ matrix.machine }}
     runs-on: ${{ matrix.machine }}
     timeout-minutes: 15
     permissions:
@@ -34,14 +34,13 @@ jobs:
       fail-fast: false
       matrix:
         machine: [ubuntu-24.04, ubuntu-24.04-arm]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
       - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
       - run: ./inv --version
       - run: .venv/bin/nox -s "write_and_read(local)"
 
@@ -69,6 +68,9 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@e797f83bcb11b83ae66e0230d6156d7c80228e7c # v6.0.0
+        with:
+          python-version-file: .python-version
       - run: ./inv --version
       - run: .venv/bin/nox -s "systems($IMAGE)" -- --night
         env:
@@ -76,7 +78,7 @@ jobs:
 
   report:
     name: open an issue
-    needs: [weekly, pythons, servers]
+    needs: [weekly, processors, servers]
     if: always() && github.event_name == 'schedule' && (contains(needs.*.result, 'failure') || contains(needs.*.result, 'cancelled'))
     runs-on: ubuntu-24.04
     timeout-minutes: 5

@@ -11,7 +11,7 @@ from tests.contract.conftest import SUBNET
 from tests.contract.inv import COMMAND, Inv, environment, run
 
 
-def run_with_stdout(stdout: int, inv: Inv, *words: str) -> "subprocess.CompletedProcess[str]":
+def run_with_stdout(stdout: int, inv: Inv, *words: str) -> subprocess.CompletedProcess[str]:
     """Run a command with a file descriptor as stdout."""
     command = (*COMMAND, *words, "--provider", "local", "--inventory", str(inv.inventory))
     return subprocess.run(

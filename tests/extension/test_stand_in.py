@@ -65,7 +65,7 @@ class Site:
             wait_for_fpm(self.folder / "php.log")
             yield self.folder / "site.sock"
 
-    def with_system(self, system: dict[str, object]) -> "Site":
+    def with_system(self, system: dict[str, object]) -> Site:
         """Return another site with the same `redis.php`, and these settings in `SYS`."""
         folder = Path(mkdtemp(dir=self.folder))
         values = f"$GLOBALS['TYPO3_CONF_VARS']['SYS'] ??= json_decode('{json.dumps(system)}', true)"

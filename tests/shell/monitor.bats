@@ -13,7 +13,7 @@ setup() {
 	mkdir -p "$folder" "$units"
 }
 
-old_pythons() { for name in python3 python3.{11..14}; do stub "$name" 'exit 1'; done; }
+old_pythons() { for name in python3 python3.{11..20}; do stub "$name" 'exit 1'; done; }
 
 # configure FUNCTION... - run functions of 2-configure.sh on a machine without a server
 configure() (

@@ -31,7 +31,8 @@ def as_root(line: str) -> None:
 @pytest.fixture(scope="module")
 def newcomer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     """Return the user's shell in a new clone, which has the uncommitted changes too."""
-    image = images.build("bare", images.build("trusting", "debian:bookworm-slim"))
+    debian = images.build("trusting", "debian:bookworm-slim")
+    image = images.build("bare", images.with_python(debian))
     folder = tmp_path_factory.mktemp("bare")
     folder.chmod(0o777)
     clone = folder / "redis-ha"

@@ -34,8 +34,10 @@ PREFIX = f"redis-ha-test-{os.getpid()}"
 
 @pytest.fixture(scope="module")
 def image() -> str:
-    base = images.build("trusting", "debian:trixie-slim")
-    words = ("build", "--quiet", f"--build-arg=BASE_IMAGE={base}", ".devcontainer")
+    debian = images.build("trusting", "debian:trixie-slim")
+    base, node = images.with_python(debian), images.with_runtime(debian, "nodejs", "26", "node npm")
+    bases = (f"--build-arg=BASE_IMAGE={base}", f"--build-arg=NODE_IMAGE={node}")
+    words = ("build", "--quiet", *bases, ".devcontainer")
     return proc.run("docker", *words, cwd=PROJECT, timeout_s=1200).stdout.strip()
 
 

@@ -39,9 +39,7 @@ def program_of_guard(node: Node) -> str:
 
 
 def test_hand_over_undo_and_restore(inv: Inv, running: Environment, tmp_path: Path) -> None:
-    python = servers.cache_folder(f"python-{VERSION}")
-    if not python.exists():
-        servers.create_conda(python, f"python={VERSION}")
+    python = servers.runtime("python", VERSION)
     for_each(running.redis_nodes, lambda node: use_only(python, running, node))
     wait_until(  # `systemctl restart` returns before systemd has executed the program
         lambda: {program_of_guard(node) for node in running.redis_nodes},

@@ -14,6 +14,7 @@ import pytest
 from redis_ha.errors import RedisHaError
 from redis_ha.roles.guard import REPLACED
 from redis_ha.wait import now_s, pause_until, wait_until
+from tests import servers
 from tests.contract.inv import Inv
 from tests.contract.places import copy_checkout
 from tests.manual.reader import blocks
@@ -100,6 +101,8 @@ def site(machines, tmp_path_factory):
     copy_checkout(checkout := tmp_path_factory.mktemp("checkout"))
     site.copy(checkout, CHECKOUT)
     shell(machines.jump, f"chmod -R a+rX {CHECKOUT}; rm -rf {CHECKOUT}/.venv")
+    site.copy(servers.runtime("python", servers.PYTHON), "/opt/python")
+    shell(machines.jump, f"ln -s /opt/python/bin/python{servers.PYTHON} /usr/local/bin/")
     site.copy(FILES, "/srv/files")
     shell(machines.jump, "/srv/files/receivers.sh")
     return site

@@ -44,7 +44,7 @@ def site() -> Iterator[str]:
             try:
                 with SentinelAware(settings).get() as master:
                     return 200, str(master.get("page"))
-            except (NoMaster, redis.RedisError):
+            except NoMaster, redis.RedisError:
                 return 503, ""
 
         with serving(page, HOST) as url:

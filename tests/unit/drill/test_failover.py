@@ -134,7 +134,7 @@ class FakeLoad:
         self.stage.sides.append(sides)
         self.stage.confirmations.append(confirmations)
 
-    def __enter__(self) -> "FakeLoad":
+    def __enter__(self) -> FakeLoad:
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -162,7 +162,7 @@ class FakeTimeline:
     def ping_s(self) -> float:
         return PING_S
 
-    def __enter__(self) -> "FakeTimeline":
+    def __enter__(self) -> FakeTimeline:
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -183,7 +183,7 @@ class Server:
     def info(self, _: str) -> dict[str, str]:
         return {"run_id": self._node}
 
-    def pipeline(self, *, transaction: bool) -> "Server":
+    def pipeline(self, *, transaction: bool) -> Server:
         return self
 
     def execute(self, *, raise_on_error: bool) -> list[object]:

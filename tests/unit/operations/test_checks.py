@@ -104,7 +104,7 @@ class Stores:
         self.data: dict[str, str] = {}
         self.lacking: dict[str, str] = {}
 
-    def of(self, name: str) -> "Store":
+    def of(self, name: str) -> Store:
         return Store(self, name)
 
 

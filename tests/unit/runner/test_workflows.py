@@ -91,11 +91,18 @@ def test_the_jobs_are_listed_without_packages(words: list[str], status: int, tex
     assert (result.stdout + result.stderr).startswith(text)
 
 
-def test_the_week_tests_every_python_on_both_architectures() -> None:
-    tried = jobs_in("weekly")["pythons"]["strategy"]["matrix"]
-    pyproject = tomllib.loads((PROJECT / "pyproject.toml").read_text(encoding="utf-8"))
-    assert tried["python"][0] == pyproject["project"]["requires-python"].removeprefix(">=")
-    assert tried["machine"] == ["ubuntu-24.04", "ubuntu-24.04-arm"]
+def test_the_week_tests_both_architectures() -> None:
+    matrix = jobs_in("weekly")["processors"]["strategy"]["matrix"]
+    assert matrix["machine"] == ["ubuntu-24.04", "ubuntu-24.04-arm"]
+
+
+def test_jobs_and_containers_have_the_required_python() -> None:
+    version = (PROJECT / ".python-version").read_text().strip()
+    pyproject = tomllib.loads((PROJECT / "pyproject.toml").read_text())
+    assert pyproject["project"]["requires-python"] == f">={version}"
+    assert f"needs Python {version} or newer" in (PROJECT / "inv").read_text()
+    for folder in (".ci", ".devcontainer"):
+        assert f"python:{version}-" in (PROJECT / folder / "Dockerfile").read_text()
 
 
 @pytest.mark.parametrize(

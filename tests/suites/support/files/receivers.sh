@@ -3,7 +3,7 @@
 set -euo pipefail
 
 apt-get -qq update
-apt-get -qq install --no-install-recommends jq openssl python3-aiosmtpd python3-venv redis-server
+apt-get -qq install --no-install-recommends jq openssl python3-aiosmtpd redis-server
 systemctl disable --now redis-server
 /opt/redis-ha/inv --version
 

@@ -32,7 +32,7 @@ class Server:
         self.error: Exception | None = None
         """The reply to CONFIG REWRITE and SENTINEL FLUSHCONFIG."""
 
-    def pipeline(self, *, transaction: bool) -> "Pipeline":
+    def pipeline(self, *, transaction: bool) -> Pipeline:
         return Pipeline(self)
 
     def close(self) -> None:

@@ -22,7 +22,7 @@ class Pipeline:
     def config_get(self, name):
         return {name: "/var/lib/redis"}
 
-    def pipeline(self, **_: object) -> "Pipeline":
+    def pipeline(self, **_: object) -> Pipeline:
         return self
 
     def execute_command(self, *words: str) -> None:

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from zipfile import ZipFile
 
+from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from redis_ha.optional.monitor import program
@@ -13,7 +14,9 @@ from tests.package.conftest import dependencies
 
 
 def pins(path):
-    return dict(re.findall(r"(?m)^([\w-]+)==(\S+)", path.read_text()))
+    """Return the versions that a lock has for this Python."""
+    rows = map(Requirement, re.findall(r"(?m)^(\w.*) \\$", path.read_text()))
+    return {row.name: row.specifier for row in rows if not row.marker or row.marker.evaluate()}
 
 
 def test_lock_has_every_dependency_in_the_tested_version():

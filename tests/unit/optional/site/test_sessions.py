@@ -44,7 +44,7 @@ def test_installed_logins_keep_their_prefixes_unless_they_are_taken(recorded, fi
 
 
 def environment_with(folder, *folders):
-    logins = "".join(map(LOGIN.format, folders, ("web1", "web2")))
+    logins = "".join(map(LOGIN.format, folders, ("web1", "web2"), strict=True))
     (path := folder / "sites.toml").write_text(INVENTORY + logins)
     return builders.folders(folder, load(str(path)))
 

@@ -5,7 +5,7 @@ FROM ${BASE_IMAGE}
 
 RUN apt-get -qq update && \
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends \
-		ca-certificates git python3 python3-venv && \
+		ca-certificates git && \
 	update-ca-certificates && \
 	rm -rf /var/lib/apt/lists/* && \
 	useradd --create-home --uid 1000 firstname.lastname
