@@ -119,8 +119,9 @@ def test_passwords_are_only_in_a_private_file(environment: Environment, node: No
 
 
 def test_console_refuses_a_wrong_password(environment: Environment, url: str, node: Node) -> None:
-    with pytest.raises(urllib.error.HTTPError, match="401"):
+    with pytest.raises(urllib.error.HTTPError, match="401") as refusal:
         urllib.request.urlopen(f"{url}apiv2/server/info", timeout=10)
+    refusal.value.close()
     with browser.page(url) as page:
         browser.sign_in(page, commander_service.settings(environment).user, "not-this-one")
         page.wait_for_timeout(browser.SHORT_TIMEOUT_MS)

@@ -29,4 +29,5 @@ def post(url: str, data: dict[str, str], token: str) -> str:
         with urllib.request.urlopen(request, timeout=10) as answer:
             return str(answer.read().decode())
     except urllib.error.HTTPError as error:
-        return error.read().decode()
+        with error:
+            return error.read().decode()

@@ -35,7 +35,8 @@ class Typo3User:
             with self._opener.open(url, data, timeout=TIMEOUT_S) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+            with error:
+                return error.code, error.read().decode()
 
     def load(self, path: str) -> str:
         """Return the body of a page; its status must be 200."""

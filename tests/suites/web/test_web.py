@@ -78,7 +78,8 @@ def load(url: str, **headers: str) -> tuple[int, str, str]:
                 str(response.headers["Set-Cookie"] or "").partition(";")[0],
             )
     except urllib.error.HTTPError as error:
-        return error.code, error.read().decode(), ""
+        with error:
+            return error.code, error.read().decode(), ""
 
 
 @pytest.fixture

@@ -189,7 +189,8 @@ def status(url: str, login: str = "") -> int:
         with urllib.request.urlopen(request, timeout=10) as response:
             return int(response.status)
     except urllib.error.HTTPError as error:
-        return error.code
+        with error:
+            return error.code
 
 
 class PageObserver:
