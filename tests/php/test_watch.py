@@ -7,7 +7,7 @@ import sqlite3
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -100,7 +100,7 @@ class Site:
         self._write("redis.json", {"database": database, "port": port, "password": password})
 
     def edit(self, ago_s: float) -> None:
-        with sqlite3.connect(self.folder / "site.sqlite") as database:
+        with closing(sqlite3.connect(self.folder / "site.sqlite")) as database, database:
             row = (int(time.time() - ago_s),)
             database.execute("INSERT INTO sys_history (tstamp) VALUES (?)", row)
         database.close()
@@ -131,7 +131,7 @@ def site(tmp_path: Path) -> Site:
     (system / "settings.php").write_text(
         f"<?php\nreturn ['DB' => ['Connections' => ['Default' => {connection}]]];\n"
     )
-    with sqlite3.connect(path) as database:
+    with closing(sqlite3.connect(path)) as database, database:
         database.execute("CREATE TABLE sys_history (tstamp INTEGER)")
     database.close()
     (tmp_path / "vendor" / "bin").mkdir(parents=True)

@@ -3,6 +3,7 @@
 import os
 import sqlite3
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -36,7 +37,7 @@ def run(folder: Path, *command: str) -> None:
 
 def tables(folder: Path) -> set[str]:
     (path,) = (folder / "var" / "sqlite").iterdir()
-    with sqlite3.connect(path) as database:
+    with closing(sqlite3.connect(path)) as database, database:
         rows = database.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
     database.close()
     return {name for (name,) in rows}
