@@ -27,7 +27,8 @@ from redis_ha.inventory.files import (
 from redis_ha.inventory.hosts import with_host_numbers
 from redis_ha.inventory.model import Inventory, TopLevel, find_contradictions, tables
 from redis_ha.inventory.node import NodeSpec
-from redis_ha.roles.sentinel import full_syncs_s, is_auto
+from redis_ha.roles.redis import is_auto, with_computed_backlog
+from redis_ha.roles.sentinel import full_syncs_s
 from redis_ha.text import (
     MAX_ERRORS,
     REQUIRED,
@@ -131,7 +132,7 @@ def load(name: str) -> Inventory:
 
 def _with_computed_defaults(inventory: Inventory, merged: Merged) -> Inventory:
     """Fill in the missing keys whose defaults follow the nodes, or other keys."""
-    redis, sentinel = inventory.redis, inventory.sentinel
+    redis, sentinel = with_computed_backlog(inventory.redis), inventory.sentinel
     if not merged.has("redis.min_replicas_to_write"):
         redis = replace(redis, min_replicas_to_write=inventory.default_min_replicas)
     if not merged.has("sentinel.quorum"):

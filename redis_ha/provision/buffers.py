@@ -3,16 +3,16 @@
 from collections.abc import Iterator
 
 from redis_ha.cluster.reading import config_file
-from redis_ha.roles.redis import BACKLOG_SIZE, Redis
+from redis_ha.roles.redis import BACKLOG_SIZE, Redis, advised_backlog
 from redis_ha.templates import read_source
-from redis_ha.text import MIB, as_size
+from redis_ha.text import as_size
 
 LIMIT = (*config_file.LIMITS, "replica")
 DEFAULT_LIMIT = config_file.LIMIT_DEFAULTS["replica"]
 LARGE = 1 << 30
 """Up to this `maxmemory`, the default buffers are large enough."""
-HARD_PARTS, SOFT_PARTS, BACKLOG_PARTS = 4, 8, 20
-"""The two output limits and the recommended backlog, as fractions (1/N) of `maxmemory`."""
+HARD_PARTS, SOFT_PARTS = 4, 8
+"""The two output limits, as fractions (1/N) of `maxmemory`."""
 REWRITE_FACTOR = 2
 """While Redis has a forked child, each memory page that clients change exists twice."""
 SMALL_BACKLOG = (
@@ -57,16 +57,16 @@ def _is_in_template() -> bool:
 
 def better_backlog(maxmemory: int, backlog: int) -> str:
     """Return the recommended size of the backlog; empty if it is large enough."""
-    advised = maxmemory // BACKLOG_PARTS // MIB * MIB
+    advised = advised_backlog(maxmemory)
     return as_size(advised) if maxmemory > LARGE and backlog < advised else ""
 
 
 def advice(settings: Redis) -> Iterator[str]:
     """Yield what the inventory of a new set should have before its memory fills."""
-    better = better_backlog(settings.maxmemory_bytes, settings.backlog_bytes)
-    if better and not settings.chosen_backlog:
+    is_small = better_backlog(settings.maxmemory_bytes, settings.backlog_bytes)
+    if is_small and not settings.chosen_backlog:
         yield (
-            f'for a set of this size, add `{BACKLOG_SIZE} = "{better}"` to [redis.directives]; '
+            f'for a set of this size, add `{BACKLOG_SIZE} = "auto"` to [redis.directives]; '
             f"the backlog has {settings.backlog_size}: {SMALL_BACKLOG}"
         )
 

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from enum import IntEnum
 from typing import Annotated, Any, Literal
 
@@ -20,7 +21,7 @@ from redis_ha.roles.process import Process, Program, StartProblem
 from redis_ha.roles.role import Role, Spec, Topology
 from redis_ha.roles.users import SECRETS
 from redis_ha.templates import read_source, render
-from redis_ha.text import as_size, parse_size
+from redis_ha.text import MIB, as_size, parse_size
 from redis_ha.values import (
     Contradiction,
     Directives,
@@ -50,6 +51,11 @@ ALIASES = {
 LOCAL_DIRECTIVES = ("user", "aclfile", "include", "loadmodule", "rename-command")
 """Not allowed in inventories, because nodes may have different ones. Existing lines in the files
 stay."""
+
+
+def is_auto(value: object) -> bool:
+    """Return True if an inventory leaves a value to be computed."""
+    return str(value).lower() == "auto"
 
 
 def directive_lines(directives: DirectiveValues) -> tuple[str, ...]:
@@ -226,6 +232,8 @@ ADOPTED_KEYS = {
 which has more values than the key."""
 BACKLOG, BACKLOG_PARTS = 32 << 20, 8
 """The size of the replication backlog, capped at this fraction (1/N) of `maxmemory`."""
+ADVISED_PARTS = 20
+"""The backlog that a large set should have, as a fraction (1/N) of `maxmemory`."""
 SMALLEST_BACKLOG = 16 << 10
 """Redis raises a smaller backlog to this size."""
 CLIENT_PARTS = 4
@@ -399,11 +407,24 @@ def _compression_contradictions(settings: Redis) -> Iterator[Contradiction]:
         yield Contradiction("redis.directives.rdbcompression", reason)
 
 
+def advised_backlog(maxmemory: int) -> int:
+    """Return the bytes of the backlog for a large set, in whole MiB."""
+    return maxmemory // ADVISED_PARTS // MIB * MIB
+
+
+def with_computed_backlog(settings: Redis) -> Redis:
+    """Replace `auto` with the advised size of the backlog, but at least the default."""
+    if not is_auto(settings.directives.get(BACKLOG_SIZE)):
+        return settings
+    size = max(settings.backlog_bytes, advised_backlog(settings.maxmemory_bytes))
+    return replace(settings, directives={**settings.directives, BACKLOG_SIZE: as_size(size)})
+
+
 def _backlog_contradictions(settings: Redis) -> Iterator[Contradiction]:
-    key = f"redis.directives.{BACKLOG_SIZE}"
+    key, settings = f"redis.directives.{BACKLOG_SIZE}", with_computed_backlog(settings)
     if BACKLOG_SIZE in settings.directives and settings.chosen_backlog < SMALLEST_BACKLOG:
         yield Contradiction(
-            key, "takes a whole number with a unit, such as `512mb`; at least `16kb`"
+            key, "takes a whole number with a unit, such as `512mb`; at least `16kb`, or `auto`"
         )
     elif 0 < settings.maxmemory_bytes <= settings.chosen_backlog:
         yield Contradiction(key, "counts towards redis.maxmemory, so it must be smaller")

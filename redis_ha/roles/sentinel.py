@@ -125,11 +125,6 @@ AUTO_SCHEMA = {
 }
 
 
-def is_auto(value: object) -> bool:
-    """Return True if an inventory leaves a value to be computed."""
-    return str(value).lower() == "auto"
-
-
 def full_syncs_s(redis_count: int, at_once: int, size: int) -> int:
     """Return the time in which all replicas get the data of a new master."""
     return ceil(ceil(max(0, redis_count - 2) / max(1, at_once)) * size / COPY_BYTES_PER_S)
@@ -151,7 +146,7 @@ class Sentinel:
     failover_timeout_ms: Annotated[
         int,
         Field(ge=1000, le=HOUR_MS),
-        BeforeValidator(lambda value: FAILOVER_TIMEOUT_MS if is_auto(value) else value),
+        BeforeValidator(lambda value: FAILOVER_TIMEOUT_MS if redis.is_auto(value) else value),
         WithJsonSchema(AUTO_SCHEMA),
         Setting("sentinel failover-timeout"),
     ] = FAILOVER_TIMEOUT_MS

@@ -5,11 +5,12 @@ from pathlib import Path
 import pytest
 
 from redis_ha import inventory
+from redis_ha.doctor import sizing
 from redis_ha.doctor.rules import check_settings, guarantee, join_findings
 from redis_ha.doctor.settings import RedisSettings, SentinelSettings, read_settings
 from redis_ha.finding import Finding, Severity
 from redis_ha.nodes import handover_switch
-from redis_ha.provision import files
+from redis_ha.provision import buffers, files
 
 TOPOLOGY = inventory.load("default")
 
@@ -103,15 +104,24 @@ def test_shipped_inventories_have_only_known_findings(
 
 
 @pytest.mark.parametrize(
-    ("size", "timeout_ms"), [("2gb", 41000), ("256mb", 10000), ("8gb", 164000)]
+    ("size", "timeout_ms", "backlog"),
+    [
+        ("2gb", 41000, "102mb"),
+        ("256mb", 10000, "32mb"),
+        ("16mb", 10000, "2mb"),
+        ("8gb", 164000, "409mb"),
+    ],
 )
 def test_production_template_has_no_findings_with_the_hand_over_of_a_new_set(
-    tmp_path: Path, size: str, timeout_ms: int
+    tmp_path: Path, size: str, timeout_ms: int, backlog: str
 ) -> None:
     text = (inventory.INVENTORIES / "production.example.toml").read_text().replace("2gb", size)
     (path := tmp_path / "production.toml").write_text(f"{text}[client]\nretry_budget_ms = 5500\n")
     topology = handover_switch.with_value(inventory.load(str(path)), is_on=True)
     assert topology.sentinel.failover_timeout_ms == timeout_ms
+    assert topology.redis.backlog_size == backlog
+    assert [*buffers.advice(topology.redis)] == []
+    assert sizing.ADVICE not in {finding.kind for finding in sizing.check_inventory(topology.redis)}
     settings = read_settings(topology, files.planned_texts(topology))
     assert [*check_settings(settings), *guarantee(settings)] == []
 
