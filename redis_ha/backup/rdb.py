@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from redis_ha import debug, encryption, proc
-from redis_ha.backup import result, retention, transfer, trial
+from redis_ha.backup import private_tmp, result, retention, transfer, trial
 from redis_ha.backup.result import BackupResult
 from redis_ha.backup.temporary_server import spare_memory
 from redis_ha.backup.trial import Counts, Trial
@@ -144,17 +144,30 @@ def run_after(environment: Environment, file: BackupFile) -> None:
     record = result.path(file.path.parent, environment.topology.name)
     last = result.read(record)
     try:
-        path = str(file.path.absolute())
-        proc.run("sh", "-c", command, "sh", path, timeout_s=TRANSFER_S, may_prompt=True)
-    except CommandFailed as error:  # its message has the command, which may have a password
-        output = environment.masked(printable(last_line(error.output)))
-        reason = f"`backup.after` ended with status {error.status}: {output}"
-        result.write(record, replace(last, after_error=reason))
-        raise CheckFailed(reason, fix="the backup itself is good") from None
+        reason = environment.masked(printable(_copy(command, file.path)))
     except BaseException as error:
         result.write(record, replace(last, after_error=f"`backup.after`: {_reason(error)}"))
         raise
+    if reason:
+        result.write(record, replace(last, after_error=reason))
+        raise CheckFailed(reason, fix="the backup itself is good")
     result.write(record, replace(last, after_error="", uncopied_s=None))
+
+
+def _copy(command: str, path: Path) -> str:
+    """Run `backup.after`; return why there may be no copy, or nothing."""
+    before = private_tmp.files()
+    try:
+        argument = str(path.absolute())
+        proc.run("sh", "-c", command, "sh", argument, timeout_s=TRANSFER_S, may_prompt=True)
+    except CommandFailed as error:  # its message has the command, which may have a password
+        return f"`backup.after` ended with status {error.status}: {last_line(error.output)}"
+    if lost := private_tmp.files() - before:
+        return (
+            f"`backup.after` has written {min(lost)}, which systemd deletes when the unit ends; "
+            "copy to another folder, and have the command remove its temporary files"
+        )
+    return ""
 
 
 def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile, Counts]:

@@ -9,7 +9,16 @@ from unittest.mock import Mock
 import pytest
 
 from redis_ha import encryption
-from redis_ha.backup import rdb, restore, result, retention, source, trial, unfinished_restore
+from redis_ha.backup import (
+    private_tmp,
+    rdb,
+    restore,
+    result,
+    retention,
+    source,
+    trial,
+    unfinished_restore,
+)
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster.changing import switchover
 from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
@@ -146,6 +155,22 @@ def test_command_after_a_backup_gets_its_path(fake, tmp_path):
     fake.change(Backup(after="true"))
     rdb.run_after(fake.environment, rdb.take(fake.environment, folder))
     assert last_result(folder).after_error == ""
+
+
+def test_copy_into_a_folder_that_systemd_deletes_fails(fake, tmp_path, monkeypatch):
+    (private := tmp_path / "tmp").mkdir()
+    (private / "older").write_text("not of this command")
+    (mounts := tmp_path / "mountinfo").write_text(
+        f"1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 8:1 /tmp/systemd-private-1-a/tmp {private} rw\n"
+    )
+    monkeypatch.setattr(private_tmp, "MOUNTS", mounts)
+    fake.change(Backup(after=f'cp -p "$1" {private}/copy'))
+    with pytest.raises(CheckFailed, match="tmp/copy, which systemd deletes"):
+        rdb.run_after(fake.environment, rdb.take(fake.environment, tmp_path))
+    assert problems_after(0, tmp_path, monkeypatch) == ["backup_not_copied"]
+    fake.change(Backup(after=f'cd {private}; touch lock; cp "$1" draft; mv draft {tmp_path}/copy'))
+    rdb.run_after(fake.environment, rdb.take(fake.environment, tmp_path))
+    assert problems_after(0, tmp_path, monkeypatch) == []
 
 
 def problems_after(seconds, folder, monkeypatch):
