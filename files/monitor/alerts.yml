@@ -15,7 +15,7 @@ groups:
           )
 
       - alert: RedisHaNoWrites
-        expr: redis_ha_accepts_writes == 0
+        expr: redis_ha_accepts_writes == 0 unless on (instance, set) redis_ha_planned_outage == 1
         for: 30s
         labels:
           severity: critical
@@ -25,7 +25,9 @@ groups:
 
       # `monitor.notify` reports this as RedisHaNoWrites.
       - alert: RedisHaWritesFlapping # Prometheus only
-        expr: resets(redis_ha_accepts_writes[10m]) >= 3 and avg_over_time(redis_ha_accepts_writes[10m]) < 0.95
+        expr: >-
+          resets(redis_ha_accepts_writes[10m]) >= 3 and avg_over_time(redis_ha_accepts_writes[10m]) < 0.95
+          unless on (instance, set) max_over_time(redis_ha_planned_outage[10m]) == 1
         labels:
           severity: critical
         annotations:
@@ -86,6 +88,7 @@ groups:
               and on (instance, set) idelta(redis_ha_flushes_total[3m]) > 0
             )[5m:1s])
           )
+          unless on (instance, set) max_over_time(redis_ha_planned_outage[5m]) == 1
         labels:
           severity: critical
         annotations:
@@ -94,7 +97,7 @@ groups:
 
       - alert: RedisHaMonitorBlind
         expr: >-
-          redis_ha_up == 0
+          (redis_ha_up == 0 unless on (instance, set) redis_ha_planned_outage == 1)
           or time() - redis_ha_read_timestamp_seconds > 300
           or (up == 0 and on (job, instance) last_over_time(redis_ha_up[1d]))
           or on () absent(redis_ha_up)
@@ -107,7 +110,7 @@ groups:
 
       # The causes of RedisHaMonitorBlind, which is the critical alert for both.
       - alert: RedisHaCannotConnect # Prometheus only
-        expr: redis_ha_blind{kind="unreachable"}
+        expr: redis_ha_blind{kind="unreachable"} unless on (instance, set) redis_ha_planned_outage == 1
         for: 30s
         labels:
           severity: warning

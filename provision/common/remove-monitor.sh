@@ -21,7 +21,7 @@ main() {
 	done
 	# Only these names, because `backup.folder` may be anywhere. The monitor's unit goes last, so
 	# that an interrupted run starts again.
-	rm -rf "$ROOT/etc/$monitor"/{changing,credentials.json} "$ROOT/opt/$monitor"/{current,release-*,server,server.new} "${units[@]}"
+	rm -rf "$ROOT/etc/$monitor"/{changing,stopping,credentials.json} "$ROOT/opt/$monitor"/{current,release-*,server,server.new} "${units[@]}"
 	rmdir "$ROOT"/{etc,opt}/"$monitor" 2>/dev/null || true
 	quietly systemctl daemon-reload
 }

@@ -20,7 +20,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.guard.view import MAINTENANCE_HOURS
 from redis_ha.inventory import Inventory
 from redis_ha.inventory.model import Backup, Monitor, tables
-from redis_ha.nodes import audit, lease, read_from_all, write_file
+from redis_ha.nodes import audit, lease, planned_stop, read_from_all, write_file
 from redis_ha.nodes.accounts import Account, Phase, hashed
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import Tls
@@ -60,6 +60,11 @@ class MonitorNode:
     def expects_new_nodes(self) -> bool:
         """Return True while `up` adds or removes servers, which the credentials do not show yet."""
         return _is_younger(self.change_marker, CHANGE_S)
+
+    def expects_outage(self) -> bool:
+        """Return True while a command runs that has stopped all servers, such as `restore`."""
+        folder = Path(self.change_marker).parent
+        return is_command_running() and planned_stop.is_of_last_command(folder)
 
 
 def is_command_running() -> bool:

@@ -9,7 +9,7 @@ from redis_ha.cluster.state import RedisState, SentinelState, Snapshot
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.kinds import Kind
 from redis_ha.monitor.changes import calls
-from redis_ha.monitor.reading import Reading
+from redis_ha.monitor.reading import PlannedOutage, Reading
 
 PREFIX = "redis_ha_"
 METRICS: Mapping[str, tuple[str, ...]] = {
@@ -23,6 +23,7 @@ METRICS: Mapping[str, tuple[str, ...]] = {
     "problem": ("1 for each problem", "kind", "node"),
     "warning": ("1 for each warning, also about disks, certificates and backups", "kind", "node"),
     "command_running": ("1 while a command changes the servers; only a monitor node knows",),
+    "planned_outage": ("1 while a command runs that has stopped all servers",),
     "master": ("1 for the master, 0 for each other Redis", "node"),
     "master_changes_total": ("The failovers and switchovers that the monitor has seen", "kind"),
     "config_epoch": ("Sentinel's configuration epoch, which grows with each change of master",),
@@ -67,6 +68,7 @@ def samples(reading: Reading | RedisHaError, changes: Mapping[str, int]) -> Iter
         # Existing sets are discovered through their Sentinels, so this means that none answered.
         kind = reading.diagnosis.kind or "other"
         yield "blind", ("unreachable" if kind == Kind.DOWN else kind,), 1
+        yield "planned_outage", (), isinstance(reading, PlannedOutage)
     else:
         yield from _verdict(reading)
         yield from _servers(reading.verdict.snapshot, reading.settings.precious)
@@ -84,6 +86,7 @@ def _verdict(reading: Reading) -> Iterator[Sample]:
     yield "failover_ready", (), verdict.is_ready
     yield "accepts_writes", (), verdict.takes_writes
     yield "command_running", (), reading.has_command
+    yield "planned_outage", (), reading.is_outage_planned
     yield from (("failover_obstacle", (obstacle.kind,), 1) for obstacle in verdict.obstacles)
     yield from (("problem", place(problem), 1) for problem in verdict.problems)
     yield from (("warning", place(warning), 1) for warning in reading.warnings)

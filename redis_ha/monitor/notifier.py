@@ -45,6 +45,9 @@ class Notifier:
             if command or settings.heartbeat:
                 state, lines = self._judge(reading.read(environment, self._proxies))
             heartbeat = settings.heartbeat
+        except reading.PlannedOutage as error:
+            state, lines = self._blind(error)
+            heartbeat = settings.heartbeat
         except RedisHaError as error:
             state, lines = self._blind(error)
         except Exception as error:  # a monitor that has stopped checking would tell no one

@@ -30,12 +30,17 @@ class AllSilent(Unreachable):
     """Neither a Redis nor a Sentinel answers."""
 
 
+class PlannedOutage(Unreachable):
+    """The set cannot be read, because a command has stopped all servers."""
+
+
 @dataclass(frozen=True)
 class Reading:
     """The state of a set at one moment.
 
     Args:
         has_command: an operator's command is changing the servers. Only a monitor's node knows.
+        is_outage_planned: that command has stopped all servers.
     """
 
     verdict: Verdict
@@ -43,6 +48,7 @@ class Reading:
     backup: BackupResult
     node: MonitorNode | None = None
     has_command: bool = False
+    is_outage_planned: bool = False
 
     @property
     def free_percent(self) -> Mapping[str, int]:
@@ -112,7 +118,11 @@ def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
         error.revise(partial(by_hand, fixes={"password": NEW_LOGIN}))
         raise
     snapshot = verdict.snapshot
+    node = environment.credentials.node if isinstance(environment, WatchedSet) else None
+    is_outage_planned = node is not None and node.expects_outage()
     if problem := verdict.connectivity_problem:
+        if is_outage_planned:
+            raise PlannedOutage(*verdict.findings)
         has_sentinel = any(
             sentinel.refusal or not sentinel.error for sentinel in snapshot.sentinels
         )
@@ -124,6 +134,5 @@ def read(environment: Environment, proxies: Proxies | None = None) -> Reading:
         verdict = replace(verdict, findings=[*verdict.findings, *missing])
     topology = environment.topology
     backup = result.read(result.path(WORKSPACE / topology.table(Backup).folder, topology.name))
-    node = environment.credentials.node if isinstance(environment, WatchedSet) else None
     has_command = node is not None and is_command_running()
-    return Reading(verdict, topology.table(Monitor), backup, node, has_command)
+    return Reading(verdict, topology.table(Monitor), backup, node, has_command, is_outage_planned)

@@ -7,7 +7,7 @@ from redis_ha.cluster.state import Snapshot
 from redis_ha.errors import Diagnosis, RedisHaError
 from redis_ha.kinds import Kind
 from redis_ha.monitor.check import is_unplanned
-from redis_ha.monitor.reading import AllSilent, Reading
+from redis_ha.monitor.reading import AllSilent, PlannedOutage, Reading
 from redis_ha.monitor.rules import Rule, rule_for, rules
 from redis_ha.places import CMD
 from redis_ha.verdict.model import Verdict
@@ -52,7 +52,8 @@ def of_error(error: RedisHaError) -> Symptom:
     if isinstance(error, AllSilent):
         problem = "no Redis or Sentinel answers"
     finding = Diagnosis(problem, fix=error.diagnosis.fix or SEE_STATUS)
-    return Symptom(rules()["RedisHaMonitorBlind"], finding, is_outage=True)
+    is_excused = isinstance(error, PlannedOutage)
+    return Symptom(rules()["RedisHaMonitorBlind"], finding, is_excused, is_outage=True)
 
 
 def of_reading(reading: Reading) -> Iterator[Symptom]:
@@ -60,7 +61,9 @@ def of_reading(reading: Reading) -> Iterator[Symptom]:
     verdict = reading.verdict
     if not verdict.takes_writes:
         finding = Diagnosis("the set rejects writes", fix=SEE_STATUS)
-        yield Symptom(rules()["RedisHaNoWrites"], finding, is_outage=True)
+        yield Symptom(
+            rules()["RedisHaNoWrites"], finding, reading.is_outage_planned, is_outage=True
+        )
     for finding in (*verdict.problems, *reading.warnings):
         if rule := rule_for(finding.kind):
             is_excused = rule.spares_planned_work and _is_planned(finding, reading)
@@ -87,7 +90,7 @@ def _for_message(finding: Diagnosis) -> Diagnosis:
 def _is_planned(finding: Diagnosis, reading: Reading) -> bool:
     verdict = reading.verdict
     if not verdict.takes_writes:
-        return False
+        return reading.is_outage_planned
     planned = [warning for warning in verdict.warnings if warning.kind == Kind.MAINTENANCE]
     if planned and not is_unplanned(finding, planned):
         return True

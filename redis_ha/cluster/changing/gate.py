@@ -36,7 +36,7 @@ from redis_ha.cluster.reading.patience import patient
 from redis_ha.cluster.state import Snapshot
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CheckFailed, NoAnswer, RedisHaError, TimedOut, Unreachable
-from redis_ha.nodes import Node, lease
+from redis_ha.nodes import Node, lease, planned_stop
 from redis_ha.nodes.environment import Environment
 from redis_ha.providers import Log
 from redis_ha.roles.redis import NAME as REDIS
@@ -110,6 +110,8 @@ def at_once(
             _check_disks(environment, kept, steps, log)
         if steps.keeps_master:
             handover.keep_roles(environment, [stop.node for stop in stops if stop.has_redis], log)
+    if intent is Intent.STOP_ALL:
+        planned_stop.announce(environment)
     return _run(stops, intent, work)
 
 

@@ -144,6 +144,19 @@ def test_restarts_of_a_command_raise_no_alert(tmp_path, running, alerts):
     check_rule(tmp_path, "Restarting", series, minute=8, alerts=alerts)
 
 
+@pytest.mark.parametrize(("planned", "alerts"), [("0x9 1x30", 0), ("0x9 1x9 0x20", 1)])
+@pytest.mark.parametrize(
+    ("name", "series", "values"),
+    [
+        ("NoWrites", "redis_ha_accepts_writes", "1x9 0x30"),
+        ("MonitorBlind", "redis_ha_up", "1x9 0x30"),
+        ("CannotConnect", 'redis_ha_blind{kind="unreachable"}', "_x10 1x30"),
+    ],
+)
+def test_outage_alerts_only_after_its_command(tmp_path, name, series, values, planned, alerts):
+    check_rule(tmp_path, name, {series: values, "redis_ha_planned_outage": planned}, 8, alerts)
+
+
 @pytest.mark.parametrize("name", SERIES)
 def test_rule_tells_an_outage_from_planned_work(tmp_path, name):
     series, planned, outage = SERIES[name]

@@ -3,6 +3,7 @@
 import os
 import time
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,8 +11,9 @@ from redis_ha.backup.result import BackupResult
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.model import Backup, Monitor
 from redis_ha.monitor import credentials, delivery, reading, setup, symptoms
+from redis_ha.monitor.notifier import Notifier
 from redis_ha.monitor.trends import Trends
-from redis_ha.nodes import audit
+from redis_ha.nodes import audit, planned_stop
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.tls import Tls, TlsPhase
 from redis_ha.optional.monitor import findings, provision, service
@@ -96,6 +98,46 @@ def test_command_counts_while_it_renews_its_lock(
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (time.time() - age_s,) * 2)
     assert credentials.is_command_running() is is_running
+
+
+@pytest.mark.parametrize(
+    ("locked_s", "renewed_s", "is_expected"), [(700, 5, True), (60, 5, False), (700, 40, False)]
+)
+def test_outage_is_expected_only_under_the_command_that_has_announced_it(
+    tmp_path, monkeypatch, locked_s, renewed_s, is_expected
+):
+    monkeypatch.setattr(audit, "LOCK", str(tmp_path / "lock"))
+    for name, age_s in (("lock", locked_s), ("lock.lease", renewed_s), (planned_stop.NAME, 600)):
+        (tmp_path / name).touch()
+        os.utime(tmp_path / name, (time.time() - age_s,) * 2)
+    own = credentials.MonitorNode("app1", "", "", str(tmp_path / "changing"))
+    assert own.expects_outage() is is_expected
+
+
+@pytest.mark.parametrize("is_planned", [True, False])
+def test_only_a_planned_outage_excuses_a_set_without_writes(fake, is_planned):
+    fake.sleep(60)
+    for name in ("redis2", "redis3"):
+        fake.machine(name).stop("redis")
+    fake.sleep(10)
+    now = replace(read(fake, has_command=True), is_outage_planned=is_planned)
+    alerts = {one.rule.name for one in symptoms.of_reading(now) if not one.is_excused}
+    assert alerts == (set() if is_planned else {"RedisHaNoWrites", "RedisHaProblem"})
+
+
+@pytest.mark.parametrize(
+    ("error", "heartbeat", "messages"),
+    [(reading.PlannedOutage, "ping", 0), (reading.AllSilent, "", 1)],
+)
+def test_planned_outage_keeps_the_heartbeat(fake, monkeypatch, error, heartbeat, messages):
+    fake.change(Monitor(notify="send", heartbeat="ping"))
+    monkeypatch.setattr(reading, "read", Mock(side_effect=error("nothing answers")))
+    outbox = Mock(command="send")
+    notifier = Notifier(lambda: fake.environment, outbox, Mock())
+    for _ in range(3):
+        notifier.check()
+        fake.sleep(60)
+    assert (outbox.heartbeat, outbox.add.call_count) == (heartbeat, messages)
 
 
 def read(fake, *, has_command):
