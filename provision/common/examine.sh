@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
-# Check whether Redis can be installed on an existing machine. Changes nothing but the package lists.
+# Check whether Redis can be installed on an existing machine. Changes nothing but the caches of packages.
 # usage: examine.sh --ports PORT,... --units UNIT,... [--address ADDRESS] [--all-ports PORT,...] [--scripts yes]
+#                   [--needs NEED,...]
 #   --address    the address on which its servers listen
 #   --all-ports  the ports of all servers in the set, to which this machine's servers connect
 #   --scripts    Sentinel runs scripts
+#   --needs      what is about to be installed: server, python or firewall
 # Prints a line for each fact:
 #   addresses ADDRESS...       this machine has these addresses, but not the one in --address
-#   clock SECONDS              the time of this machine (epoch)
+#   clock SECONDS              the time of this machine (epoch), halfway through its downloads
 #   unwritable FOLDER REASON   a file system is full or read-only
 #   server UNIT PROGRAM PLACE  a Redis or Sentinel of another tool has one of the ports or units
 #   enterprise                 a named set cannot be installed on this distribution
 #   product REASON             the machine cannot run the product of the inventory
 #   selinux COMMAND            SELinux would block a server; this command allows what it needs
+#   packages REASON            the machine lacks packages for --needs, and cannot get them
 set -euo pipefail
 
 # shellcheck source-path=SCRIPTDIR
@@ -22,12 +25,16 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "${BASH_SOURCE[0]}")/product.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "${BASH_SOURCE[0]}")/python.sh"
 
 PORTS=
 UNITS=
 ADDRESS=
 ALL_PORTS=
 SCRIPTS=
+NEEDS=
+LACKING=
 PROC=${PROC:-/proc}
 # This tool installs this file with each Redis, and info-period.sh beside it with each Sentinel.
 OURS=${OURS:-$SET_SCRIPTS/mend-aof.sh}
@@ -45,6 +52,7 @@ parse() {
 		--address) ADDRESS=${2:?} ;;
 		--all-ports) ALL_PORTS=${2:?} ;;
 		--scripts) SCRIPTS=${2:?} ;;
+		--needs) NEEDS=,${2:?}, ;;
 		*) die "unknown option: $1" ;;
 		esac
 		shift 2
@@ -126,19 +134,41 @@ selinux() {
 product() {
 	local obstacle
 	[ -n "$ADDRESS" ] || return 0
-	obstacle=$(product_obstacle)
+	# It fails without a package index, for which LACKING has the advice
+	obstacle=$(product_obstacle) || [ -n "$LACKING" ]
 	[ -z "$obstacle" ] || echo "product $obstacle"
 }
 
+missing_packages() {
+	if [[ $NEEDS == *,server,* ]] && ! have redis-server && ! have valkey-server; then
+		printf '%s\n' "${SET_PRODUCT:-redis}-server"
+		[ -n "$SET_INSTANCE" ] || echo "${SET_PRODUCT:-redis}-sentinel"
+		have openssl || echo openssl
+	fi
+	[[ $NEEDS != *,python,* ]] || has_python || echo python3
+	[[ $NEEDS != *,firewall,* ]] || have nft || have firewall-cmd || echo nftables
+}
+
+packages() {
+	local names output
+	mapfile -t names < <(missing_packages)
+	[ ${#names[@]} -gt 0 ] || return 0
+	output=$(require_packages "${names[@]}" 2>&1) || echo "packages ${output##*"${0##*/}": }"
+}
+
 main() {
+	local start_s
 	parse "$@"
+	start_s=$(date +%s)
+	LACKING=$(packages)
 	address
-	echo "clock $(date +%s)"
+	echo "clock $(((start_s + $(date +%s)) / 2))"
 	[ -z "$SET_INSTANCE" ] || have apt-get || echo enterprise
 	unwritable
 	product
 	selinux
 	[ -e "$OURS" ] || [ -e "${OURS%/*}/info-period.sh" ] || servers
+	[ -z "$LACKING" ] || echo "$LACKING"
 }
 
 main "$@"

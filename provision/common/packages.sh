@@ -95,6 +95,31 @@ install_packages() {
 	report packages changed
 }
 
+# require_packages NAME... - fail with advice unless these can be installed. It only fills the caches.
+require_packages() {
+	local family output
+	family=$(package_family)
+	use_packages "$family"
+	output=$("${family}_fetch" "$@" 2>&1 </dev/null) && return
+	output=$(grep -m 1 -E '^(E|Error): ' <<<"$output" || tail -n 1 <<<"$output")
+	die "cannot get the packages $* (${output#E: }); give the machine a package index, or put them and" \
+		"their dependencies into the folder of \`hosts.packages\` (docs/reference/servers.md)"
+}
+
+# Only a download tells: old lists outlast their mirror, and a broken source may be one that is not needed
+apt_fetch() {
+	local fetch=(apt_get -qq install --download-only --no-install-recommends "$@")
+	apt_resume
+	if lists_are_fresh && silently "${fetch[@]}"; then return; fi
+	[ -n "$PACKAGE_FOLDER" ] || apt-get -qq update || return
+	"${fetch[@]}"
+}
+
+# The names differ between the releases, and dnf fails for each repository that it needs and cannot reach
+dnf_fetch() {
+	dnf "${SOURCES[@]}" -q -y --refresh makecache
+}
+
 # install_idle UNITS NAME... - like install_packages, and disable new services. UNITS are patterns
 # for their systemd units, separated by spaces. Needs role.sh.
 install_idle() {

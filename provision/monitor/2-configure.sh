@@ -52,17 +52,11 @@ install_program() {
 
 # build PYTHON FOLDER - create a virtual environment with redis-ha, and test it
 build() {
-	local pip=("$2/bin/python" -I -m pip install --quiet --disable-pip-version-check --no-cache-dir --no-deps)
-	local sources=() output
-	[ -z "$PACKAGE_FOLDER" ] || sources=(--no-index --find-links "$PACKAGE_FOLDER")
 	echo "note installing the monitor's libraries with pip; this can take two minutes"
 	quietly "$1" -I -m venv --clear "$2"
-	if ! output=$("${pip[@]}" "${sources[@]}" --only-binary=:all: --require-hashes -r "$PAYLOAD/requirements.txt" 2>&1 </dev/null); then
-		die "pip cannot install the monitor's libraries ($(grep '^ERROR' <<<"$output" | tail -n 1));" \
-			"without a package index, put them into \`hosts.packages\` (docs/reference/monitor-node.md)"
-	fi
+	get_libraries "$2" install
 	echo "note installing and testing the monitor"
-	quietly "${pip[@]}" --no-index "$PAYLOAD"/*.whl
+	quietly "$2/bin/python" -I -m pip install "${PIP_OPTIONS[@]}" --no-index "$PAYLOAD"/*.whl
 	quietly as_monitor "$2/bin/python" -I -c 'import redis_ha.backup.rdb, redis_ha.monitor.exporter, redis_ha.monitor.notifier'
 	quietly as_monitor "$2/bin/redis-ha" help monitor
 }

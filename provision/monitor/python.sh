@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Find a Python for the monitor. To be sourced.
+# The Python of the monitor, and its libraries. To be sourced; needs role.sh.
 
 OLDEST_PYTHON=3.11
+PIP_OPTIONS=(--quiet --disable-pip-version-check --no-cache-dir --no-deps)
 
 # monitor_python - print the real path of a Python that is new enough, preferably the system's; fail without one
 monitor_python() {
@@ -13,4 +14,14 @@ monitor_python() {
 		fi
 	done
 	return 1
+}
+
+# get_libraries VENV COMMAND... - run `install` or `download` of pip for the requirements in PAYLOAD
+get_libraries() {
+	local sources=() output
+	[ -z "$PACKAGE_FOLDER" ] || sources=(--no-index --find-links "$PACKAGE_FOLDER")
+	output=$("$1/bin/python" -I -m pip "${@:2}" "${PIP_OPTIONS[@]}" "${sources[@]}" \
+		--only-binary=:all: --require-hashes -r "$PAYLOAD/requirements.txt" 2>&1 </dev/null) ||
+		die "pip cannot install the monitor's libraries ($(grep '^ERROR' <<<"$output" | tail -n 1));" \
+			"without a package index, put them into \`hosts.packages\` (docs/reference/monitor-node.md)"
 }

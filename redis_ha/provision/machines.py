@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Literal
 
-from redis_ha import state
+from redis_ha import progress, roles, state
 from redis_ha.cluster.reading.config_file import has_tls
 from redis_ha.concurrency import for_each, run_each
 from redis_ha.errors import (
@@ -26,6 +26,7 @@ from redis_ha.providers import ExistingMachines, Log
 from redis_ha.provision import buffers, other_instances, plan, stored_data
 from redis_ha.provision.access import firewall
 from redis_ha.provision.scripts import OnStep, ScriptRun, process_flags, run_script
+from redis_ha.roles.guard import NAME as GUARD
 from redis_ha.roles.redis import NAME as REDIS
 from redis_ha.roles.sentinel import NAME as SENTINEL
 from redis_ha.roles.sentinel import timeout_drop_in
@@ -36,6 +37,8 @@ SAFE_REMOVAL = "sudo apt-get remove redis-tools && sudo rm -f /var/lib/dpkg/info
 EXAMINE = "provision/common/examine.sh"
 AUTOMATIC = "provision/hosts/automatic.sh"
 TAKE_DOWN = "provision/common/take-down.sh"
+EXAMINE_S = 900
+"""The time for a machine's check, which may download its packages."""
 MAX_CLOCK_SKEW_S = 60
 """Maximum clock difference. With a clock far behind, packages and certificates are rejected."""
 MEMORY_FILES = (
@@ -63,13 +66,13 @@ def check_machines(
         Why any other machines cannot be used, by name. They do not block changes to the servers.
 
     Raises:
-        RedisHaError: a machine runs another tool's Redis, or does not have its configured address;
-            nothing was changed.
+        RedisHaError: a machine runs another tool's Redis, does not have its configured address, or
+            cannot get its packages; nothing was changed.
         CheckFailed: a machine with a Redis or a Sentinel cannot be used.
     """
     problems = dict(login_problems)
     nodes = [node for node in environment.nodes.values() if node.name not in problems]
-    results = run_each(nodes, partial(_examine, environment))
+    results = run_each(nodes, partial(_examine, environment, installs=True))
     problems |= {name: str(result) for name, result in results.items() if result}
     _refuse_wrong_machines(results.values())
     if not problems.keys() & {node.name for node in environment.server_nodes}:
@@ -113,7 +116,7 @@ def require_checked(environment: Environment) -> None:
 
 
 class WrongMachine(RedisHaError):
-    """A machine does not have its configured address, or runs a Redis from another tool."""
+    """A machine lacks its configured address or its packages, or runs another tool's Redis."""
 
 
 def require_usable(environment: Environment, node: Node) -> None:
@@ -126,17 +129,24 @@ def require_usable(environment: Environment, node: Node) -> None:
         raise error
 
 
-def _examine(environment: Environment, node: Node) -> RedisHaError | None:
-    """Return why a machine cannot be used, or None if it can."""
+def _examine(
+    environment: Environment, node: Node, *, installs: bool = False
+) -> RedisHaError | None:
+    """Return why a machine cannot be used, or None if it can.
+
+    Args:
+        installs: it also has to be able to get the packages that it lacks.
+    """
     servers = node.servers
     ports = ",".join(str(process.port) for process in servers) or "-"
     units = ",".join(unit for process in servers for unit in process.units) or "-"
+    flags = ("--ports", ports, "--units", units, *_check_flags(environment, node))
+    if installs and (needs := ",".join(_needs(environment, node))):
+        flags += ("--needs", needs)
     start_s = time.time()
     try:
-        with uploaded(node, EXAMINE) as script:
-            output = script.run(
-                "--ports", ports, "--units", units, *_check_flags(environment, node)
-            ).stdout
+        with progress.step(node.name, "checking the machine"), uploaded(node, EXAMINE) as script:
+            output = script.run(*flags, timeout_s=EXAMINE_S).stdout
     except CommandFailed as error:
         reason = CheckFailed(f"{node.name}: {last_line(error.output).rstrip('.')}")
         return error if error.status == LATE else reason  # that would not say what has timed out
@@ -165,9 +175,10 @@ def _problem(node: Node, fact: list[str], now_s: float) -> RedisHaError | None:
         case ["enterprise"]:
             problem = "`instance` needs Debian or Ubuntu, not Enterprise Linux; nothing was changed"
             return WrongMachine(problem, node=node.name, fix="give this set machines of its own")
-        case ["product", *reason]:
+        case ["product" | "packages" as kind, *reason]:
             problem = f"{' '.join(reason)}; nothing was changed"
-            return WrongMachine(problem, node=node.name, fix=_product_fix(node, problem))
+            fix = _product_fix(node, problem) if kind == "product" else ""
+            return WrongMachine(problem, node=node.name, fix=fix)
         case ["unwritable", folder, *reason]:
             return CheckFailed(f"{node.name}: cannot write {folder}: {' '.join(reason)}")
         case ["clock", time_s] if abs(int(time_s) - now_s) > MAX_CLOCK_SKEW_S:
@@ -196,6 +207,16 @@ def _check_flags(environment: Environment, node: Node) -> tuple[str, ...]:
     has_scripts = node.spec.sentinels and timeout_drop_in(environment.topology)
     scripts = ("--scripts", "yes") if has_scripts else ()
     return ("--address", node.address, "--all-ports", ",".join(sorted(ports)), *scripts)
+
+
+def _needs(environment: Environment, node: Node) -> Iterator[str]:
+    """Yield the values of `--needs`. Other roles check their own packages, or are optional."""
+    if node.servers.names and not node.servers.adopted:
+        yield "server"
+    if node.processes.of(GUARD, roles.PROXY):
+        yield "python"
+    if firewall.rules_for(environment, node):
+        yield "firewall"
 
 
 def _address_text(node: Node, addresses: str) -> str:

@@ -55,6 +55,18 @@ setup() {
 	[ ! -e "$policy" ]
 }
 
+@test "Debian: packages that are required are only downloaded, and a failure says what to do" {
+	debian
+	packages
+	run require_packages redis-server
+	[ "$status" -eq 0 ]
+	[ "$(grep '^apt-get .* install ' "$calls" | grep -vc -e --download-only)" -eq 0 ]
+	stub apt-get '[[ $* == *update ]] || { printf "E: Failed to fetch a.deb\nE: Unable\n" >&2; exit 100; }'
+	run require_packages redis-server
+	[ "$status" -eq 2 ]
+	[[ $output == *'the packages redis-server (Failed to fetch a.deb); '*hosts.packages* ]]
+}
+
 @test "Debian: --check reports missing packages as due, and changes nothing" {
 	debian
 	touch "$installed/redis-tools"

@@ -4,6 +4,7 @@ import os
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from redis_ha import progress
 from redis_ha.backup import scheduled
 from redis_ha.concurrency import for_each, for_reachable
 from redis_ha.errors import CommandFailed, NotApplicable, NotStarted
@@ -26,7 +27,7 @@ from redis_ha.roles.file import UNITS
 from redis_ha.text import endpoint, last_line
 from redis_ha.wait import poll
 
-START_S, FIRST_MESSAGE_S = 60, 40
+START_S, FIRST_MESSAGE_S, DOWNLOAD_S = 60, 40, 900
 REMOVE = "provision/common/remove-monitor.sh"
 HEADER = "# Written by `redis-ha up`."
 FINAL_PHASES = {Phase.ADDING: Phase.USERS, Phase.REMOVING: Phase.ONE_PASSWORD}
@@ -54,7 +55,7 @@ def require_sources(environment: Environment) -> None:
         if not read_file(node, CREDENTIALS):
             _require_no_manual_units(environment, node)
             _require_lasting_folder(environment, node)
-            _require_python(node)
+            _require_libraries(environment, node)
 
     if isinstance(environment.provider, ExistingMachines):
         for_reachable(environment.nodes_with(NAME), check)
@@ -68,13 +69,22 @@ def _require_lasting_folder(environment: Environment, node: Node) -> None:
             services.require_lasting(path, node.name)
 
 
-def _require_python(node: Node) -> None:
+def _require_libraries(environment: Environment, node: Node) -> None:
+    """Check that a node can get all that the monitor needs. That installs Python, for its pip."""
+    tools = " ".join(_tools(environment.topology)).encode()
+    files = {"tools": tools, "requirements.txt": program.LOCK.read_bytes()}
+    lines: list[str] = []
     try:
-        with uploaded(node, role.PREPARE) as script:
-            script.run("--check")
+        with (
+            progress.step(node.name, "testing that it gets the monitor's libraries"),
+            uploaded(node, role.PREPARE, files) as script,
+        ):
+            script.run("--payload", script.folder, timeout_s=DOWNLOAD_S, on_line=lines.append)
     except CommandFailed as error:
         reason = last_line(error.output).removeprefix("1-provision.sh: ")
-        raise NotApplicable(f"{reason}; nothing was changed", node=node.name) from None
+        has_installed = any(line.startswith(":: packages changed") for line in lines)
+        effect = "only Python was installed" if has_installed else "nothing was changed"
+        raise NotApplicable(f"{reason}; {effect}", node=node.name) from None
 
 
 def _require_no_manual_units(environment: Environment, node: Node) -> None:

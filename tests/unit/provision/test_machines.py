@@ -104,6 +104,14 @@ def test_others_get_packages_if_a_server_cannot_be_used(
     assert prepared == [frozenset({"redis1", "web1"})]
 
 
+def test_machine_that_cannot_get_its_packages_stops_all_changes(
+    tmp_path: Path, prepared: list[Any]
+) -> None:
+    with pytest.raises(RedisHaError, match="redis2: cannot get a b c; nothing was changed"):
+        check({}, tmp_path, redis2="packages cannot get a b c")
+    assert prepared == []
+
+
 OTHERS = {
     "server redis-server.service redis-server 127.0.0.1:6379": False,
     "server other.service redis-server *:6379": True,
