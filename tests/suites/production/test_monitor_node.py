@@ -3,12 +3,13 @@
 import json
 import re
 import shutil
-import subprocess
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from redis_ha import ports, state
+from redis_ha.concurrency import for_each
 from redis_ha.nodes.environment import opened
 from redis_ha.optional.monitor.program import LOCK
 from redis_ha.optional.monitor.role import CREDENTIALS, SERVER_FOLDER
@@ -25,6 +26,28 @@ pytestmark = [pytest.mark.night, pytest.mark.timeout(1200)]
 
 TLS = "[access]\ntls = true\n"
 CHECKED = r"newest backup \d{4}-.* keys, checked"
+SERVERS = ("server1", "server2", "server3")
+INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends"
+PACKAGES = "/srv/packages"
+NO_INDEX = "rm -rf /etc/apt/sources.list* /var/lib/apt/lists/*"
+SETTINGS = (
+    ('maxmemory = "2gb"', 'maxmemory = "1gb"'),
+    ("[redis]\n", "[redis]\ndatabases = 32\n"),
+    ("down_after_ms = 2500", "down_after_ms = 3000"),
+    ("[access]\n", '[sentinel.directives]\nloglevel = "warning"\n[access]\n'),
+    ('allow_from = ["nodes"]', 'allow_from = ["nodes", "10.239.255.1/32"]'),
+    (
+        "[backup]\nkeep = 14\nhistory_hours = 24",
+        "[proxy]\nport = 6390\n[backup]\nhistory_hours = 12",
+    ),
+    ("backup_hours = 24", "backup_hours = 12"),
+)
+"""Edits of the template: with and without a restart of Redis, then those of the other services."""
+SLOW_START = (
+    "cd /etc/systemd/system/redis-server.service.d;"
+    "printf '[Service]\\nExecStartPre=/bin/sleep 50\\n' >slow.conf; systemctl daemon-reload"
+)
+"""Each Redis then stays away for longer than an alert waits."""
 
 
 @pytest.fixture(scope="class")
@@ -209,14 +232,7 @@ class TestTemplate:
 
     def test_init_addresses_and_up_give_the_whole_site(self, operator):
         machines = operator.machines
-        subprocess.run((*operator.program, "init", "--production"), cwd=machines.folder, check=True)
-        text = (machines.folder / "inventories/production.toml").read_text()
-        addresses = (address for name, address in machines.addresses.items() if name != JUMP)
-        text = re.sub(r"192\.0\.2\.\d+", lambda _: next(addresses), text)
-        login = machines.inventory(allow='["restore"]').inventory.read_text()
-        text = re.sub(r"\[hosts\]\nuser =.*", login.partition("[[nodes]]")[0], text)
-        operator.inventory.write_text(text)
-        operator.accept_host_keys()
+        operator.fill_in_template()
         output = operator.run("up").out
         assert re.search(f"monitor on app1: {CHECKED}", output)
         to_do = output.partition("Still to do:")[2]
@@ -264,8 +280,14 @@ class TestTemplate:
         assert "alerts do not arrive" in status
         assert "the last backup was not copied" in status
 
+    def test_copy_into_the_private_folder_of_the_unit_shows(self, operator):
+        operator.edit("touch copying; sleep 600", 'cp "$1" /var/tmp/copy')
+        operator.run("provision.monitor")
+        operator.shell("! systemctl start redis-ha-backup")
+        assert "/var/tmp/copy, which systemd deletes" in operator.run("status", "--json").out
+
     def test_own_commands_send_no_alert(self, operator):
-        operator.edit("touch copying; sleep 600", "true")
+        operator.edit('cp "$1" /var/tmp/copy', "true")
         operator.edit("[monitor]\nnotify = 'curl -fsSL http://127.0.0.1:9/TOKEN'\n", MONITOR)
         assert "do not arrive" not in operator.run("up").out
         operator.take_backup()
@@ -281,6 +303,95 @@ class TestTemplate:
         operator.run("restart", "--rolling")
         operator.expect_silence()
         operator.expect_silence()
+
+
+class TestTemplateWithoutApplicationServerAndIndex:
+    @pytest.fixture
+    def operator(self, machines, installed):
+        return Operator(machines, (str(installed.program),), "production")
+
+    def test_up_says_what_is_missing_before_any_change(self, operator):
+        operator.fill_in_template()
+        text = operator.inventory.read_text().partition("# Your application server")[0]
+        operator.inventory.write_text(text.replace('["redis"]', '["redis", "monitor"]', 1))
+        for_each(map(operator.machines.environment.node, SERVERS), partial(download, operator))
+        operator.shell(NO_INDEX, "server3")
+        before = installed_packages(operator)
+        error = operator.attempt("up").error
+        assert re.search("redis3: cannot get the packages redis-server.*`hosts.packages`", error)
+        assert installed_packages(operator) == before
+
+        for server in ("server1", "server2"):
+            operator.shell(NO_INDEX, server)
+        operator.edit("# packages =", "packages =")
+        error = operator.attempt("up").error
+        assert re.search("redis1: pip cannot .*`hosts.packages`.*only Python was installed", error)
+        assert installed_packages(operator)[1:] == before[1:]
+        assert "redis" not in installed_packages(operator)[0]
+
+    def test_folder_of_packages_gives_the_whole_site(self, operator, tmp_path):
+        operator.copy(LOCK, "/srv")
+        operator.shell(
+            f"cd /srv; apt-get -qq update; {INSTALL} python3-venv; python3 -m venv tools;"
+            "tools/bin/pip -q download --only-binary=:all: -r monitor.txt -d packages"
+        )
+        nodes = operator.machines.environment
+        source = f"{container(nodes, nodes.node(APPLICATION))}:/srv/packages"
+        assert docker("cp", source, str(tmp_path))
+        operator.copy(tmp_path / "packages", "/srv", "server1")
+        assert re.search(f"monitor on redis1: {CHECKED}", operator.run("up").out)
+        assert "tls-port 6379" in operator.shell("cat /etc/redis/redis.conf", "server1")
+        address = operator.machines.addresses["server1"]
+        assert ports.connect(address, 6379) is ports.Reachability.REFUSED
+        assert "PONG" in operator.run("connect", "--", "PING").out
+        assert "repl-backlog-size" not in operator.run("doctor", "--json").out
+
+
+def download(operator, node):
+    operator.shell(
+        f"apt-get -qq update; mkdir {PACKAGES}; {INSTALL} -d -o Dir::Cache::Archives={PACKAGES}"
+        " redis-server redis-sentinel openssl nftables python3 python3-venv",
+        node.name,
+    )
+
+
+def installed_packages(operator):
+    return [operator.shell("dpkg-query --show", server) for server in SERVERS]
+
+
+class TestMonthOfWork:
+    @pytest.fixture
+    def operator(self, machines, installed):
+        return Operator(machines, (str(installed.program),), "production")
+
+    @pytest.mark.timeout(2400)
+    def test_only_a_failure_sends_an_alert(self, operator):
+        def work(*words):
+            operator.run(*words)
+            assert operator.messages() == [], words
+
+        operator.fill_in_template()
+        operator.edit("[monitor]\n", MONITOR)
+        check_first_up(operator)
+        for old, new in SETTINGS:
+            operator.edit(old, new)
+            work("up", "--yes")
+        work("secrets.rotate")
+        work("certificates.renew", "--ca", "--yes")
+        operator.edit(operator.machines.addresses["server3"], operator.machines.addresses[JUMP])
+        work("up", "--yes")
+
+        work("connect", "--", "SET", "session", "kept")
+        assert operator.take_backup() == 1
+        for machine in ("server1", "server2", JUMP):
+            operator.shell(SLOW_START, machine)
+        work("restart", "--rolling")
+        work("restore", "app1:latest", "--confirm", operator.name)
+        operator.expect_silence()
+        operator.expect_silence()
+
+        operator.shell("systemctl stop redis-guard", JUMP)
+        operator.expect("PROBLEM: redis3")
 
 
 class TestNamedSets:

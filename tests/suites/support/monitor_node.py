@@ -12,7 +12,7 @@ from tests.contract.inv import COMMAND, Result, environment
 from tests.options.checklist import record
 from tests.suites.support import FILES
 from tests.suites.support.local_set import succeeded
-from tests.suites.support.machines import NAME, Machines, container, docker, shell
+from tests.suites.support.machines import JUMP, NAME, Machines, container, docker, shell
 
 APPLICATION = "application"
 MONITOR = """[monitor]\nnotify = '''printf '%s\\0' "$1" >>messages # TOKEN'''\n"""
@@ -49,6 +49,18 @@ class Operator:
         """Write an inventory with three Redis nodes."""
         path = self.machines.inventory(tables, allow='["restore", "down --purge-data"]').inventory
         self.inventory.write_text(path.read_text().rpartition("[[nodes]]")[0])
+
+    def fill_in_template(self):
+        """Run `init --production`, and enter the login and the four addresses."""
+        machines = self.machines
+        subprocess.run((*self.program, "init", "--production"), cwd=machines.folder, check=True)
+        text = (machines.folder / "inventories/production.toml").read_text()
+        addresses = (address for name, address in machines.addresses.items() if name != JUMP)
+        text = re.sub(r"192\.0\.2\.\d+", lambda _: next(addresses), text)
+        login = machines.inventory(allow='["restore"]').inventory.read_text()
+        text = re.sub(r"\[hosts\]\nuser =.*", login.partition("[[nodes]]")[0], text)
+        self.inventory.write_text(text)
+        self.accept_host_keys()
 
     def add_node(self, name, machine, roles):
         address = self.machines.addresses[machine]
