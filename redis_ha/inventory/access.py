@@ -119,8 +119,9 @@ class Access:
     """Whether clients may log in with a password alone. With users they have the rights of an
     application, and `RESTORE`."""
     restore: bool | None = Field(default=None, exclude=True)  # not stored: the users show it
-    """Whether `app` and the users of `[[access.users]]` may run `RESTORE`. Without this key they
-    may not in a new set, and an existing one is unchanged."""
+    """Whether `app` and the users of `[[access.users]]` may run `RESTORE`, `FUNCTION RESTORE`
+    and `FUNCTION FLUSH`. Without this key they may not in a new set, and an existing one is
+    unchanged."""
 
     @property
     def applications(self) -> tuple[ApplicationUser, ...]:

@@ -82,7 +82,8 @@ class Setup:
     def inventory(self, network: str) -> str:
         tables = {
             "local": {"network": f"{network}.0/24"},
-            "access": {"users": self.users, "tls": self.tls},
+            # As in older sets, an application may remove the mark with FUNCTION FLUSH.
+            "access": {"users": self.users, "tls": self.tls, "restore": True},
             "redis": {
                 "min_replicas_to_write": self.min_replicas,
                 "maxmemory": f"{self.maxmemory_mb}mb",
