@@ -220,7 +220,7 @@ def prepare_secret(path: Path) -> None:
 
 
 @contextmanager
-def exclusive(path: Path) -> Iterator[None]:
+def exclusive(path: Path, name: str = LOCK) -> Iterator[None]:
     """Lock an environment for a command that changes it.
 
     Raises:
@@ -229,7 +229,7 @@ def exclusive(path: Path) -> Iterator[None]:
     from filelock import FileLock, Timeout  # slow, and `status` needs no lock
 
     try:
-        with FileLock(path / LOCK, timeout=0):
+        with FileLock(path / name, timeout=0):
             yield
     except Timeout:
         raise RedisHaError(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from invoke.exceptions import Exit
 
 from redis_ha.cli import output
-from redis_ha.cli.effects import read_only
+from redis_ha.cli.effects import Values, read_only
 from redis_ha.cli.options import Choices, Option
 from redis_ha.cli.parser import remainder
 from redis_ha.cli.streams import following, print_secret
@@ -54,6 +54,10 @@ SQL_DATABASE = Option(
 )
 
 
+def _reserves(values: Values) -> str:
+    return " with env --site" if values.get("form") == "env" and values.get("site") else ""
+
+
 @environment_task(
     TaskGroup.ENVIRONMENT,
     help={
@@ -63,12 +67,19 @@ SQL_DATABASE = Option(
         "user": Option("the ACL user", default="app", value="NAME"),
         "site": SITE,
         "sql_database": SQL_DATABASE,
+        "no_cache": Option("with `env`: print only the logins, without a database for a cache"),
     },
     words=("form",),
 )
-@read_only(when="form")
+@read_only(when="form", changes=_reserves)
 def connect(
-    environment: Environment, form: str = "", user: str = "", site: str = "", sql_database: str = ""
+    environment: Environment,
+    form: str = "",
+    user: str = "",
+    site: str = "",
+    sql_database: str = "",
+    *,
+    no_cache: bool = False,
 ) -> None:
     """Open redis-cli on the master, or print a client program.
 
@@ -76,7 +87,7 @@ def connect(
     A command without options also works if redis-cli is not installed.
     Only `env` and `php-sessions` print passwords. The programs read them from
     private files; repeat the command after `secrets.rotate`.
-    `env` also reserves a database for the cache of the site.
+    `env --site NAME` also reserves a database for the cache of that site.
     """
     from redis_ha.operations.connect import (
         FORMS_WITH_PASSWORDS,
@@ -85,13 +96,14 @@ def connect(
         printed_form,
     )
 
-    _check_form(form, site, sql_database)
+    _check_form(form, site, sql_database, no_cache=no_cache)
     if not environment.provider.running():
         environment.require_up()
     environment.require_own(is_current=True)  # an old folder has old passwords
     args = remainder()
     if form:
-        text = printed_form(environment, form, user, SiteOptions(site, sql_database), output.note)
+        options = SiteOptions(site, sql_database, no_cache)
+        text = printed_form(environment, form, user, options, output.note)
         (print_secret if form in FORMS_WITH_PASSWORDS else sys.stdout.write)(text)
         if advice := _firewall_advice(environment):
             output.note(advice)
@@ -102,7 +114,7 @@ def connect(
         raise Exit(code=status)
 
 
-def _check_form(form: str, site: str, sql_database: str) -> None:
+def _check_form(form: str, site: str, sql_database: str, *, no_cache: bool) -> None:
     if library := LANGUAGES.get(form.lower()):
         raise RedisHaError(f"unknown form `{form}` (did you mean `{library}`?)")
     if form and form not in FORMS:
@@ -114,6 +126,8 @@ def _check_form(form: str, site: str, sql_database: str) -> None:
         raise RedisHaError("--site: only the forms `env`, `php-sessions` and `typo3` take it")
     if sql_database and form != "typo3":
         raise RedisHaError("--sql-database: only the form `typo3` takes it")
+    if no_cache and (site or form != "env"):
+        raise RedisHaError("--no-cache: only the form `env` takes it, instead of --site")
 
 
 def _firewall_advice(environment: Environment) -> str:

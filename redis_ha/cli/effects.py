@@ -20,6 +20,7 @@ class _ReadOnly:
     when: str
     unless: tuple[str, ...]
     is_dry_run: bool
+    changes: Callable[[Values], str]
 
     def blocker(self, values: Values) -> str:
         """Return the condition under which the task makes changes; empty if it does not apply."""
@@ -30,11 +31,15 @@ class _ReadOnly:
             for name in self.unless
             if values.get(name) and (name, values[name]) not in TO_STDOUT
         )
-        return next((f" with {to_flag(name)}" for name in given), "")
+        return next((f" with {to_flag(name)}" for name in given), "") or self.changes(values)
 
 
 def read_only(
-    *, when: str = "", unless: tuple[str, ...] = (), is_dry_run: bool = False
+    *,
+    when: str = "",
+    unless: tuple[str, ...] = (),
+    is_dry_run: bool = False,
+    changes: Callable[[Values], str] = lambda _: "",
 ) -> Callable[[Declared], Declared]:
     """Declare that a task changes nothing. Put it below the task's decorator.
 
@@ -42,10 +47,11 @@ def read_only(
         when: it only reads if this option is set.
         unless: these options make it change something.
         is_dry_run: a dry run sets the option `when`.
+        changes: returns another condition under which it makes changes, if that applies.
     """
 
     def declare(body: Declared) -> Declared:
-        vars(body)["read_only"] = _ReadOnly(when, unless, is_dry_run)
+        vars(body)["read_only"] = _ReadOnly(when, unless, is_dry_run, changes)
         return body
 
     return declare

@@ -13,18 +13,18 @@ from redis_ha import roles, state
 from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.reading.client import PATIENT_S, connection
 from redis_ha.errors import CheckFailed, NotApplicable, RedisHaError
+from redis_ha.inventory import Inventory
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.site import DEFAULT_SITE, SESSIONS_KIND, SITE_NAME, Site
 from redis_ha.nodes import Node, loopback
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import CERTIFICATES, TRUSTED
-from redis_ha.operations import cache_databases
 from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
-from redis_ha.provision import session_prefixes
+from redis_ha.provision import cache_databases, session_prefixes
 from redis_ha.provision.access.logins import sentinel_user
 from redis_ha.provision.session_prefixes import Prefixes
-from redis_ha.roles import Hook, users
+from redis_ha.roles import HAS_PHP_SESSIONS, Hook, users
 from redis_ha.templates import render
 from redis_ha.text import endpoint, shorten, unknown_name
 from redis_ha.tool import locate
@@ -99,12 +99,16 @@ class ApplicationAccess:
 class SiteOptions:
     """The options that tell a site from others, and from its copies. Each may be missing.
 
+    Args:
+        no_cache: the application keeps no cache here, and so needs no name.
+
     Raises:
         RedisHaError: the name cannot be part of a key.
     """
 
     name: str = ""
     sql_database: str = ""
+    no_cache: bool = False
 
     def __post_init__(self) -> None:
         if self.name and not re.fullmatch(SITE_NAME.pattern, self.name):
@@ -216,19 +220,32 @@ def printed_form(
         access=access,
         replicas=environment.topology.redis.min_replicas_to_write,
         prefix=f"{_key_prefix(environment, user)}example:",
-        cache=_cache(environment, user, site.name, log) if form == "env" else None,
+        cache=_cache(environment, user, site) if form == "env" else None,
     )
 
 
-def _cache(environment: Environment, user: str, site: str, log: Log) -> tuple[str, int] | None:
-    """Return a site with the database of its cache. The logins are printed even without one."""
-    applications = environment.topology.table(Access).applications
-    site = site or (user if any(one.name == user for one in applications) else DEFAULT_SITE)
-    try:
-        return site, cache_databases.reserve(environment, site)
-    except RedisHaError as error:
-        log(f"warning: REDIS_CACHE_DB is missing, so set up no cache yet: {error}")
-        return None
+def _cache(environment: Environment, user: str, site: SiteOptions) -> tuple[str, int] | None:
+    """Return a site with the database of its cache, or None for the logins alone.
+
+    Without that database, Laravel clears its cache by emptying that of the PHP sessions.
+    """
+    if site.name:
+        return site.name, cache_databases.reserve(environment, site.name)
+    is_application = user == users.APP or user not in users.USERS
+    if is_application and not site.no_cache and _suits_sites(environment.topology):
+        raise RedisHaError(
+            "--site is needed, so that each application clears only its own cache",
+            fix="add `--site NAME`, such as `--site shop`: only equal names share a cache. "
+            "`--no-cache` prints the logins alone",
+        )
+    return None
+
+
+def _suits_sites(topology: Inventory) -> bool:
+    """Return True for a set that is meant for caches, or for PHP sessions."""
+    has_handler = HAS_PHP_SESSIONS.required_of(roles.PROXY)(topology)
+    evicts = topology.redis.maxmemory_policy != "noeviction"
+    return evicts or has_handler or bool(topology.nodes_with(roles.WEB))
 
 
 def eviction_notes(environment: Environment) -> Iterator[str]:

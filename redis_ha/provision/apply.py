@@ -21,6 +21,7 @@ from redis_ha.places import CMD
 from redis_ha.providers import ExistingMachines, Log, no_log
 from redis_ha.provision import (
     application_servers,
+    cache_databases,
     checks,
     guard,
     holes,
@@ -72,6 +73,8 @@ def apply_roles(
         _finish_changes(run, changes_tls=changes_tls)
     has_changed = run.changes.count > earlier_changes
     _clean_up(run, has_changed=has_changed, has_old_ports=has_old_ports)
+    if run.has_servers and not run.is_check:
+        cache_databases.spread(run.environment)
     return None if has_changed else snapshot
 
 

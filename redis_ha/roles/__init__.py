@@ -7,7 +7,7 @@ A role has a module in each layer to which it contributes. These modules live in
 - the folder in REDIS_HA_ROLES, which is laid out like the core
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cache
 from importlib import import_module, util
@@ -17,7 +17,7 @@ from typing import Generic, TypeVar
 
 from redis_ha import templates
 from redis_ha.errors import RedisHaError
-from redis_ha.roles.role import Role, Spec
+from redis_ha.roles.role import Role, Spec, Topology
 
 CORE = ("redis", "sentinel", "guard")
 OPTIONAL = ("commander", "proxy", "web", "typo3", "site", "monitor")
@@ -103,6 +103,10 @@ class Hook(Generic[Offer]):
     def offer(self, value: Offer) -> Offer:
         """Mark a function or a value as an offer, so that mypy checks its type."""
         return value
+
+
+HAS_PHP_SESSIONS = Hook[Callable[[Topology], bool]]("roles", "has_php_sessions")
+"""Returns True if the role installs the handler for PHP sessions."""
 
 
 @cache

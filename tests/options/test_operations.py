@@ -7,6 +7,9 @@ from pathlib import Path
 from redis_ha.inventory.access import Access
 from redis_ha.inventory.hosts import Hosts
 from redis_ha.monitor import credentials
+from redis_ha.nodes import write_file
+from redis_ha.optional.proxy.role import Proxy
+from redis_ha.provision import cache_databases
 from redis_ha.provision.access.firewall import RULES
 from redis_ha.roles import guard
 from tests.options.checklist import covers
@@ -114,7 +117,7 @@ def test_leave_removes_the_firewall(inv, production):
 @covers("connect --form --user")
 def test_connect_prints_the_login_of_a_user(inv, fake):
     password = fake.environment.secrets["user_monitor"]
-    assert password not in inv("connect --form env").out
+    assert password not in inv("connect --form env --no-cache").out
     assert password in inv("connect --form env --user monitor").out
     assert inv("connect php-sessions --user monitor --site shop").record["password"] == password
 
@@ -128,12 +131,51 @@ def test_connect_prints_the_prefix_of_a_site(inv, fake):
     assert "--site: only" in inv("connect redis-py --site shop", status=2).error
 
 
+@covers("connect --no-cache")
+def test_env_asks_for_a_name_where_a_cache_or_sessions_may_be(inv, fake):
+    assert "--site is needed" in inv("connect env", status=2).error
+    logins = inv("connect env --no-cache").out
+    assert ("REDIS_PASSWORD=" in logins, "REDIS_CACHE" in logins) == (True, False)
+    assert "--no-cache: only" in inv("connect env --no-cache --site shop", status=2).error
+    fake.change(replace(fake.topology.redis, maxmemory_policy="noeviction"))
+    assert inv("connect env").out == logins
+    fake.change(Proxy(php_sessions=True))
+    assert "--site is needed" in inv("connect env", status=2).error
+    assert cache_databases.reserved(fake.environment) == {}
+
+
+def test_no_database_is_reserved_in_a_dry_run_or_beside_another_command(inv, fake):
+    assert "this is a dry run" in inv("--dry connect env --site shop", status=2).error
+    inv("--dry connect env --no-cache")
+    inv("connect env --site blog")
+    with fake.environment.changing():
+        assert "another command" in inv("connect env --site shop", status=2).error
+        inv("connect env --site blog")
+    assert cache_databases.reserved(fake.environment) == {"blog": 15}
+
+
+def test_reservations_outlive_the_machines(inv, fake):
+    inv("connect env --site shop")
+    for node in fake.environment.server_nodes:
+        node.run("rm", "-f", cache_databases.FILE, sudo=True)
+    inv("provision")
+    (fake.environment.folder / cache_databases.NAME).unlink()  # as for a colleague
+    assert "\nREDIS_CACHE_DB=14\n" in inv("connect env --site blog").out
+
+
+def test_state_folder_does_not_bring_back_a_released_database(inv, fake):
+    inv("connect env --site shop")
+    for node in fake.environment.server_nodes:
+        write_file(node, cache_databases.FILE, '{"sites": {}}')
+    inv("provision")
+    assert cache_databases.reserved(fake.environment) == {}
+
+
 def test_each_site_keeps_a_cache_database_of_its_own(inv, fake):
-    for site, number in (("", 15), ("--site shop", 14), ("--site default", 15)):
-        assert f"\nREDIS_CACHE_DB={number}\n" in inv(f"connect env {site}").out
-    third = inv("connect env --site blog")
-    assert ("REDIS_PASSWORD=" in third.out, "REDIS_CACHE" in third.out) == (True, False)
-    assert "`redis.databases = 24`" in third.err
+    for site, number in (("default", 15), ("shop", 14), ("default", 15)):
+        assert f"\nREDIS_CACHE_DB={number}\n" in inv(f"connect env --site {site}").out
+    third = inv("connect env --site blog", status=2)
+    assert (third.out, "`redis.databases = 64`" in third.err) == ("", True)
     fake.change(replace(fake.topology.redis, databases=32))
     typo3 = "typo3.settings --mode sentinel --sql-database any --first-database"
     assert "database 15 has the cache of" in inv(f"{typo3} 12", status=2).error

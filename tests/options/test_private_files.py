@@ -29,7 +29,7 @@ def redirected(fake, own_state, monkeypatch):
 @pytest.mark.parametrize(
     ("line", "mode"),
     [
-        ("connect env", 0o600),
+        ("connect env --no-cache", 0o600),
         ("connect php-sessions --site shop", 0o600),
         ("connect redis-py", 0o644),
     ],
@@ -39,7 +39,7 @@ def test_new_file_with_a_password_is_private(redirected, line, mode):
 
 
 def test_file_that_another_account_may_use_keeps_its_mode(redirected, capsys):
-    assert redirected("connect env", mode=0o640) == 0o640
+    assert redirected("connect env --no-cache", mode=0o640) == 0o640
     assert "can read" not in capsys.readouterr().err
-    assert redirected("connect env", content="APP_ENV=production\n") == 0o644
+    assert redirected("connect env --no-cache", content="APP_ENV=production\n") == 0o644
     assert "all users can read the file" in capsys.readouterr().err

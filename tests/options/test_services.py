@@ -81,7 +81,7 @@ def test_missing_login_is_installed(inv, nodes):
     file = Path(nodes.environment.node("web2").path("/etc/shop/redis-password"))
     file.unlink()
     inv("provision.site")
-    assert f"REDIS_PASSWORD={file.read_text()}" in inv("connect env").out
+    assert f"REDIS_PASSWORD={file.read_text()}" in inv("connect env --no-cache").out
 
 
 @covers("logs.site")

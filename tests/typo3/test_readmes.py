@@ -45,7 +45,7 @@ def own_set(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]
     try:
         up = inv("up")
         assert up.status == 0, up.err
-        lines = shlex.split(inv("connect", "env").out, comments=True)
+        lines = shlex.split(inv("connect", "env", "--no-cache").out, comments=True)
         yield dict(line.split("=", 1) for line in lines)
     finally:
         inv("down", "--purge")

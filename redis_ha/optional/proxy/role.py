@@ -83,10 +83,16 @@ class Proxy:
     """Installs redis-ha's session handler beside each proxy, for your own PHP sites."""
 
 
+@roles.HAS_PHP_SESSIONS.offer
+def has_php_sessions(topology: Topology) -> bool:
+    """Return True if the session handler is installed beside each proxy."""
+    return topology.table(Proxy).php_sessions
+
+
 def _handler_files() -> Iterator[File]:
     defaults = File("proxy/php-sessions.json.j2", f"{HANDLER}/defaults.json")
     for file in (defaults, *copies(PROJECT / "php", HANDLER_SOURCES, HANDLER)):
-        yield replace(file, needed=lambda topology: topology.table(Proxy).php_sessions)
+        yield replace(file, needed=has_php_sessions)
 
 
 def processes(spec: Spec, topology: Topology) -> tuple[Process, ...]:

@@ -21,7 +21,6 @@ from redis_ha.nodes import Node
 from redis_ha.nodes.accounts import Phase
 from redis_ha.nodes.environment import Environment
 from redis_ha.nodes.tls import NODE_CA, TlsPhase
-from redis_ha.operations import cache_databases
 from redis_ha.operations.connect import SITE_SETTINGS, ApplicationAccess, SiteOptions
 from redis_ha.optional.proxy import service as proxy_service
 from redis_ha.optional.proxy.role import NAME, Proxy
@@ -36,6 +35,7 @@ from redis_ha.optional.typo3.versions import (
 )
 from redis_ha.optional.web.provision import sentinel_addresses
 from redis_ha.optional.web.role import Web
+from redis_ha.provision import cache_databases
 from redis_ha.provision.access.logins import sentinel_user
 from redis_ha.roles.layout import Layout
 from redis_ha.roles.redis import Redis

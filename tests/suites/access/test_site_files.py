@@ -49,7 +49,7 @@ def turn_on(nodes, key):
 
 
 def assert_current(nodes, folder):
-    variables = nodes.run("connect", "env").out
+    variables = nodes.run("connect", "env", "--no-cache").out
     assert f"REDIS_PASSWORD={(folder / 'redis-password').read_text()}" in variables
     assert f"REDIS_SENTINEL_PASSWORD={(folder / 'sentinel-password').read_text()}" in variables
 

@@ -65,7 +65,7 @@ def url(inv: Inv) -> str:
 
 
 def read_url(inv: Inv) -> str:
-    lines = shlex.split(succeeded(inv("connect", "env")).out, comments=True)
+    lines = shlex.split(succeeded(inv("connect", "env", "--no-cache")).out, comments=True)
     return dict(line.split("=", 1) for line in lines)["REDIS_URL"]
 
 
@@ -185,4 +185,4 @@ def test_applications_go_on_without_the_machine_of_the_master(
         timeout_s=60,
     )
     assert all("hello!" in ask(node, url, "GET greeting") for node in servers)
-    assert url in succeeded(inv("connect", "env")).out
+    assert url in succeeded(inv("connect", "env", "--no-cache")).out

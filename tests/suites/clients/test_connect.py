@@ -189,7 +189,7 @@ def test_url_leads_through_the_proxy(nodes: LocalSet) -> None:
 
 def test_clearing_a_cache_deletes_only_that_cache(nodes: LocalSet) -> None:
     wait.wait_healthy(nodes.environment)
-    variables = variables_of(nodes)
+    variables = variables_of(nodes, "--site", "shop")
     in_use = int(variables["REDIS_CACHE_DB"]) - 1
     nodes.run("connect", "--", "-n", str(in_use), "SET", "of another program", "value")
     blog = variables_of(nodes, "--site", "blog")
@@ -200,7 +200,7 @@ def test_clearing_a_cache_deletes_only_that_cache(nodes: LocalSet) -> None:
         assert all(client.set("entry", "value") for client in clients)
         clients[-1].flushdb()
         assert [client.exists("entry") for client in clients] == [1, 1, 0]
-    assert variables_of(nodes) == variables
+    assert variables_of(nodes, "--site", "shop") == variables
 
 
 def test_new_set_evicts_nothing_and_denies_restore(nodes: LocalSet) -> None:
@@ -209,6 +209,13 @@ def test_new_set_evicts_nothing_and_denies_restore(nodes: LocalSet) -> None:
         if nodes.environment.accounts.has_users:
             with pytest.raises(redis.exceptions.NoPermissionError):
                 client.restore("restored", 0, client.dump("dumped"))
+            for command in (("FLUSH",), ("RESTORE", "payload")):
+                with pytest.raises(redis.exceptions.NoPermissionError):
+                    client.execute_command("FUNCTION", *command)
+        code = "#!lua name=shop\nredis.register_function('price', function() return 7 end)"
+        client.function_load(code)
+        assert client.fcall("price", 0) == 7
+        client.function_delete("shop")
         assert client.info("memory")["maxmemory_policy"] == "noeviction"
 
 

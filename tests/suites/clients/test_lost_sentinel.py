@@ -30,7 +30,7 @@ host = 21
 roles = ["proxy", "web", "commander"]
 """
 COMMANDS = {
-    "connect env": 0,
+    "connect env --site shop": 0,
     "connect -- PING": 0,
     "events": 0,
     "status": 1,

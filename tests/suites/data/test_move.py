@@ -84,7 +84,7 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
             assert (status.status, status.record["healthy"]) == (1, False)
             assert f"the move from {source.url} is unfinished" in status.record["problems"][0]
             assert "is unfinished" in inv("restart").error
-            prepared = succeeded(inv("connect", "env")).out
+            prepared = succeeded(inv("connect", "env", "--site=shop")).out
             site = ("--site=default", "--sql-database=site")
             succeeded(inv("typo3.settings", "--mode", "sentinel", *site))
             source("CLIENT", "KILL", "TYPE", "replica")
@@ -103,7 +103,7 @@ def test_set_with_tls_and_users_moves_in_from_a_plain_source_under_load(tmp_path
         assert changed == {"min-replicas-to-write", "min-slaves-to-write"}
         assert "CONFIG SET min-replicas-to-write 0`" in result.out
         assert "Going back loses all writes since the switch" in result.out
-        assert succeeded(inv("connect", "env")).out == prepared
+        assert succeeded(inv("connect", "env", "--site=shop")).out == prepared
         assert nodes.files_with(PASSWORD) == []
         assert PASSWORD not in question.text + result.out + result.err
         assert "with `maxmemory-policy noeviction`" in result.out

@@ -31,7 +31,7 @@ def filled_source(folder, megabytes):
 @contextmanager
 def first_confirmed_write(nodes):
     """Write as a prepared application does; yield a list for the time of the first success."""
-    lines = succeeded(nodes.inv("connect", "env")).out.splitlines()
+    lines = succeeded(nodes.inv("connect", "env", "--no-cache")).out.splitlines()
     settings = dict(line.replace("'", "").partition("=")[::2] for line in lines)
     addresses = [entry.split(":") for entry in settings["REDIS_SENTINELS"].split(",")]
     options = {"protocol": 2, "retry": None, "socket_timeout": 1}

@@ -121,7 +121,7 @@ def new_set(folder: Path, name: str, network: int, tables: str) -> Iterator[Loca
 def save_printed(nodes: LocalSet, folder: Path) -> None:
     """Save the variables and the programs of `connect` for each way."""
     for form, name in {"env": ".env", **PRINTED}.items():
-        text = nodes.run("connect", form).out
+        text = nodes.run("connect", form, *(("--site=a",) if form == "env" else ())).out
         for way in (DIRECT, PROXY, OLD):
             (folder / way).mkdir(exist_ok=True)
             (folder / way / name).write_text(text)

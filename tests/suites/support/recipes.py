@@ -83,7 +83,7 @@ def configure(site: Path, nodes: LocalSet, ini: str = "", dotenv: str = "") -> N
     """Add the test's pages to a site, its variables, and the settings for PHP sessions."""
     shutil.copytree(FILES / "recipes" / site.name, site, dirs_exist_ok=True)
     shutil.copy(FILES / "recipes/session.php", site / "public")
-    (site / ".env").write_text(nodes.run("connect", "env").out + dotenv)
+    (site / ".env").write_text(nodes.run("connect", "env", "--site=a").out + dotenv)
     (site / "sessions.json").write_text(nodes.run("connect", "php-sessions", "--site=a").out)
     (site / "site.ini").write_text(
         f'auto_prepend_file = "{nodes.environment.node("web1").path(HANDLER)}/prepend.php"\n'

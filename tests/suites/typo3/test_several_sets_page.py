@@ -74,7 +74,7 @@ def walk(machines, site, address):
 @contextmanager
 def client_of(walk, inventory):
     """Yield a client of a set's proxy on the application server."""
-    variables = f". <(./inv connect env --inventory {inventory})"
+    variables = f". <(./inv connect env --no-cache --inventory {inventory})"
     output = walk.operator.follow(Step(f"({variables}; echo $REDIS_PORT $REDIS_PASSWORD)"))
     port, password = output.split()[-2:]
     with (

@@ -103,7 +103,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 @contextmanager
 def web_servers(site: Path, nodes: LocalSet) -> Iterator[dict[str, Pool]]:
     """Start a web server for each way. New ones begin at the first Sentinel."""
-    lines = shlex.split(nodes.run("connect", "env").out, comments=True)
+    lines = shlex.split(nodes.run("connect", "env", "--no-cache").out, comments=True)
     variables = dict(line.split("=", 1) for line in lines)
     (site / "redis-password").write_text(variables["REDIS_PASSWORD"])
     (site / "sentinel-password").write_text(variables["REDIS_SENTINEL_PASSWORD"])

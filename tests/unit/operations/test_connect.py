@@ -14,6 +14,7 @@ from redis_ha.roles import users as users_role
 from redis_ha.secrets import Secrets
 from tests.unit import builders
 
+LOGINS = connect.SiteOptions(no_cache=True)
 SITE = connect.SiteOptions("default", "shop")
 PASSWORDS = {"redis": "one word", "sentinel": "it's", "user_app": "$HOME\\n"}
 
@@ -27,7 +28,7 @@ def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Environment:
 
 
 def test_variables_are_quoted_for_a_shell(environment: Environment) -> None:
-    lines = connect.printed_form(environment, "env").splitlines()
+    lines = connect.printed_form(environment, "env", site=LOGINS).splitlines()
     assert {"REDIS_USERNAME=default", "REDIS_PASSWORD='one word'"} <= set(lines)
     assert not (environment.folder / connect.PASSWORDS).exists()
 
@@ -90,7 +91,7 @@ def test_login_for_the_sentinels_opens_no_other_data(
     environment: Environment, user: str, default: bool, asking: str
 ) -> None:
     environment = with_shop(environment, default=default)
-    variables = connect.printed_form(environment, "env", user)
+    variables = connect.printed_form(environment, "env", user, LOGINS)
     assert f"REDIS_USERNAME={user}\n" in variables
     assert f"REDIS_SENTINEL_USERNAME={asking}\n" in variables
     assert ("user_app" in variables) is (user == "app")
