@@ -20,6 +20,7 @@ from redis_ha.operations import connect, plain_client
 from redis_ha.templates import PROJECT
 from redis_ha.wait import wait_until
 from tests import servers
+from tests.options.command_line import Shell
 from tests.suites.support import FILES, applications
 from tests.suites.support.local_set import LocalSet, started
 from tests.suites.support.lost_machine import lost
@@ -238,6 +239,13 @@ def test_restore_ends_our_sessions_only_on_request(nodes: LocalSet, tmp_path: Pa
     assert stored() == ours + others
     assert "sessions ended: 2" in nodes.run("restore", file, "--yes", "--end-sessions").out
     assert stored() == others
+    for answer, kept in (("\n", ours + others), ("y\n", others)):
+        with Shell.of(nodes.inv).terminal(f"restore {file}") as terminal:
+            terminal.expect("Continue? [y/N]")
+            terminal.type("y\n")
+            terminal.expect("End them after the restore? [y/N]")
+            terminal.type(answer)
+        assert stored() == kept
 
 
 def test_worker_of_the_manual_logs_in(nodes: LocalSet) -> None:
