@@ -1,7 +1,5 @@
 """Two unrelated sites with the same page and user numbers share one Redis."""
 
-import shutil
-import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -14,9 +12,8 @@ from redis_ha.optional.typo3.versions import VERSIONS
 from tests.earlier_releases import read_file
 from tests.extension.redis_set import RedisSet
 from tests.extension.releases import printed_by, printed_for_set
-from tests.extension.web_site import STORIES, Pool, installed, made, pool
+from tests.extension.web_site import STORIES, Pool, at, copy_of, installed, made, pool
 from tests.php.servers import ADDRESS, Server
-from tests.suites.support.typo3_user import Typo3User
 from tests.unit import builders
 
 pytestmark = [
@@ -117,25 +114,6 @@ def test_other_databases_separate_typo3s_own_backends(
         assert_caches_apart(second, first)
         assert [web.act("countSessions") for web in (first, second)] == [1, 1]
         assert [member.session() for member in members] == [("visitor", 2)] * 2
-
-
-def copy_of(site: Path, folder: Path) -> Path:
-    """Copy a site with its encryption key. Its SQL database gets the name of the folder."""
-    socket, name = f"--socket={site.parent}/database/socket", folder.name
-    dump = subprocess.check_output(("mariadb-dump", "--no-defaults", socket, "site"))
-    create = f"CREATE OR REPLACE DATABASE {name}; GRANT ALL ON {name}.* TO site@'{ADDRESS}';"
-    script = f"{create} USE {name};\n".encode() + dump
-    subprocess.run(("mariadb", "--no-defaults", socket), input=script, check=True)
-    shutil.copytree(site, folder, symlinks=True, ignore=shutil.ignore_patterns("pool-*", "var"))
-    path = folder / "config/system/settings.php"
-    path.write_text(path.read_text().replace("'dbname' => 'site'", f"'dbname' => '{name}'"))
-    return folder
-
-
-def at(web: Pool, user: Typo3User) -> Typo3User:
-    """Let a browser send its cookies to another web server."""
-    user.base = f"http://{web.address}/"
-    return user
 
 
 def printed_before_names(mode: str, server: Server, folder: Path) -> str:

@@ -264,3 +264,22 @@ def installed(folder: Path, version: str) -> Iterator[Path]:
         shutil.copytree(WEB, site / "public", dirs_exist_ok=True)
         (site / "public/additional.php").replace(site / "config/system/additional.php")
         yield site
+
+
+def copy_of(site: Path, folder: Path) -> Path:
+    """Copy a site with its encryption key. Its SQL database gets the name of the folder."""
+    socket, name = f"--socket={site.parent}/database/socket", folder.name
+    dump = subprocess.check_output(("mariadb-dump", "--no-defaults", socket, "site"))
+    create = f"CREATE OR REPLACE DATABASE {name}; GRANT ALL ON {name}.* TO site@'{ADDRESS}';"
+    script = f"{create} USE {name};\n".encode() + dump
+    subprocess.run(("mariadb", "--no-defaults", socket), input=script, check=True)
+    shutil.copytree(site, folder, symlinks=True, ignore=shutil.ignore_patterns("pool-*", "var"))
+    path = folder / "config/system/settings.php"
+    path.write_text(path.read_text().replace("'dbname' => 'site'", f"'dbname' => '{name}'"))
+    return folder
+
+
+def at(web: Pool, user: Typo3User) -> Typo3User:
+    """Let a browser send its cookies to another web server."""
+    user.base = f"http://{web.address}/"
+    return user
