@@ -157,6 +157,8 @@ class Nodes:
     def run(self, task: str, *words: str, timeout_s: float = TIMEOUT_S) -> Result:
         """Run a command with the inventory of the present setup."""
         text = self.setup.inventory(self.network)
+        if not (self.checkout / "redis_ha/nodes/kept_defaults.py").exists():
+            text = text.replace("restore = true\n", "")
         if not (self.checkout / "redis_ha/guard/handover.py").exists():  # it lacks the key
             text = text.replace("handover = false\n", "")
         self.inventory.write_text(text)
