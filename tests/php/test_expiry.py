@@ -1,10 +1,15 @@
 """Sessions and their locks expire on time, but a full Redis does not evict them."""
 
+import socket
 import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
+from select import select
+from socketserver import BaseRequestHandler, ThreadingTCPServer
+from threading import Thread
 
 import pytest
 import redis
@@ -12,7 +17,7 @@ import redis
 from redis_ha.wait import wait_until
 from tests import earlier_releases
 from tests.php import servers
-from tests.php.servers import Pair, Site
+from tests.php.servers import ADDRESS, Pair, Server, Site
 from tests.php.visits import INDEX, count, is_unavailable, left_ms, running_request, visitor
 
 ROOM = 2 << 20
@@ -110,3 +115,40 @@ def test_last_handler_sets_the_lifetime(site: Site, old_site: Site, client: redi
     visitor(site)
     assert [client.exists(f"session:{one}") for one in (extended, shortened)] == [1, 0]
     assert count(site.get("counter", extended)) == 2
+
+
+@contextmanager
+def counting(site: Site, server: Server) -> Iterator[list[str]]:
+    """Lead a site through a relay, and yield the list of the senders of all that it passes on."""
+    senders: list[str] = []
+
+    class Relay(BaseRequestHandler):
+        def handle(self) -> None:
+            with socket.create_connection((ADDRESS, server.port)) as upstream, suppress(OSError):
+                ways = {self.request: ("site", upstream), upstream: ("server", self.request)}
+                while data := (source := select([*ways], [], [])[0][0]).recv(2**16):
+                    senders.append(ways[source][0])
+                    ways[source][1].sendall(data)
+
+    with ThreadingTCPServer((ADDRESS, 0), Relay) as relay:
+        relay.daemon_threads = True
+        Thread(target=relay.serve_forever).start()
+        site.configure(port=relay.server_address[1])
+        try:
+            yield senders
+        finally:
+            site.configure()
+            relay.shutdown()
+
+
+def test_request_takes_no_more_round_trips_than_with_a_ttl(
+    site: Site, old_site: Site, pair: Pair
+) -> None:
+    def round_trips(web: Site, action: str) -> int:
+        cookie = "" if action == "begin" else visitor(web)
+        with counting(web, pair.master) as senders:
+            assert web.get("counter", cookie, do=action).status == 200
+        return [*pairwise(senders)].count(("site", "server"))
+
+    for action in ("begin", "change", "unchanged", "log_in", "destroy"):
+        assert 0 < round_trips(site, action) <= round_trips(old_site, action), action
