@@ -30,23 +30,25 @@ SERVERS = ("server1", "server2", "server3")
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends"
 PACKAGES = "/srv/packages"
 NO_INDEX = "rm -rf /etc/apt/sources.list* /var/lib/apt/lists/*"
-SETTINGS = (
-    ('maxmemory = "2gb"', 'maxmemory = "1gb"'),
-    ("[redis]\n", "[redis]\ndatabases = 32\n"),
-    ("down_after_ms = 2500", "down_after_ms = 3000"),
-    ("[access]\n", '[sentinel.directives]\nloglevel = "warning"\n[access]\n'),
-    ('allow_from = ["nodes"]', 'allow_from = ["nodes", "10.239.255.1/32"]'),
-    (
-        "[backup]\nkeep = 14\nhistory_hours = 24",
-        "[proxy]\nport = 6390\n[backup]\nhistory_hours = 12",
-    ),
-    ("backup_hours = 24", "backup_hours = 12"),
-)
-"""Edits of the template: with and without a restart of Redis, then those of the other services."""
-SLOW_START = (
-    "cd /etc/systemd/system/redis-server.service.d;"
-    "printf '[Service]\\nExecStartPre=/bin/sleep 50\\n' >slow.conf; systemctl daemon-reload"
-)
+SETTINGS = {
+    "at run time": {
+        'maxmemory = "2gb"': 'maxmemory = "1gb"',
+        "down_after_ms = 2500": "down_after_ms = 3000",
+        'allow_from = ["nodes"]': 'allow_from = ["nodes", "10.239.255.1/32"]',
+    },
+    "with a restart": {
+        "[redis]\n": "[redis]\ndatabases = 32\n",
+        "[access]\n": '[sentinel.directives]\nloglevel = "warning"\n[access]\n',
+    },
+    "of the guards, the proxy and the monitor": {
+        "history_hours = 24": "history_hours = 12",
+        "[backup]\n": "[proxy]\nport = 6390\n[backup]\n",
+        "backup_hours = 24": "backup_hours = 12",
+    },
+}
+"""Edits of the template, by their kind."""
+SLOW_FILE = "/etc/systemd/system/redis-server.service.d/slow.conf"
+SLOW_START = f"printf '[Service]\\nExecStartPre=sleep 50\\n' >{SLOW_FILE}; systemctl daemon-reload"
 """Each Redis then stays away for longer than an alert waits."""
 
 
@@ -373,9 +375,7 @@ class TestMonthOfWork:
         operator.fill_in_template()
         operator.edit("[monitor]\n", MONITOR)
         check_first_up(operator)
-        for old, new in SETTINGS:
-            operator.edit(old, new)
-            work("up", "--yes")
+        assert "give the clients the new ones" in operator.attempt("secrets.rotate").error
         work("secrets.rotate")
         work("certificates.renew", "--ca", "--yes")
         operator.edit(operator.machines.addresses["server3"], operator.machines.addresses[JUMP])
@@ -387,6 +387,13 @@ class TestMonthOfWork:
             operator.shell(SLOW_START, machine)
         work("restart", "--rolling")
         work("restore", "app1:latest", "--confirm", operator.name)
+        for machine in ("server1", "server2", JUMP):
+            operator.shell(f"rm {SLOW_FILE}; systemctl daemon-reload", machine)
+
+        for edits in SETTINGS.values():
+            for old, new in edits.items():
+                operator.edit(old, new)
+            work("up", "--yes")
         operator.expect_silence()
         operator.expect_silence()
 
