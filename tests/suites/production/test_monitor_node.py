@@ -48,8 +48,11 @@ SETTINGS = {
 }
 """Edits of the template, by their kind."""
 SLOW_FILE = "/etc/systemd/system/redis-server.service.d/slow.conf"
-SLOW_START = f"printf '[Service]\\nExecStartPre=sleep 50\\n' >{SLOW_FILE}; systemctl daemon-reload"
-"""Each Redis then stays away for longer than an alert waits."""
+SLOW_START = (
+    f"printf '[Service]\\nExecStartPre=+/usr/bin/env sleep 50\\n' >{SLOW_FILE};"
+    "systemctl daemon-reload"
+)
+"""Each Redis then stays away for longer than an alert waits. `+` leaves the unit's sandbox."""
 
 
 @pytest.fixture(scope="class")
