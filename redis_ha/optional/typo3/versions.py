@@ -81,6 +81,8 @@ LOCK_OPTIONS = (
     "priority",
     "connectionTimeout",
     "persistentConnection",
+    "gracefulDegradation",
+    "fallbackStrategy",
     "disabled",
 )
 """The options of b13/distributed-locks."""

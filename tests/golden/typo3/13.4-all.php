@@ -120,6 +120,7 @@ $cachesInRedis = (static function (): array {
         'password' => $password,
         'ttl' => 30,
         'connectionTimeout' => 1,
+        'gracefulDegradation' => false, // or each web server would use its own locks after an error of Redis
     ];
 
     return $names;
