@@ -11,17 +11,20 @@ from tests.manual.default_set import default_set
 from tests.manual.reader import Step
 from tests.unit.docs.pages import page
 
-COMMANDS = [row[0].strip("`") for row in page("README.md").rows("command")]
+ROWS = page("README.md").rows("command")
+COMMANDS = [command.strip("`") for row in ROWS for command in row[0].split(", ")]
 OUTPUT = {
     "./inv status": "healthy: redis1 is master",
+    "./inv switchover": "redis2",
+    "./inv maintenance redis3 on": "redis3",
+    "./inv maintenance redis3 off": "redis3",
+    "./inv backup": "backups/default-….rdb",
+    "./inv restore FILE": "default has the data of backups/",
     "./inv web.open": "http://",
     "./inv commander.open": "http://",
     "./inv logs.sentinel --tmux": "tmux attach",
-    "./inv diff --vendor": "min-replicas-to-write",
     "./inv failover hang": "valid: 0 of 1,000 confirmed writes lost",
     "./inv benchmark": "SET…GET",
-    "./inv write-and-read": "redis1",
-    "./inv sentinel": "quorum",
     "./inv memory": "maxmemory",
 }
 TITLES = {"./inv web.open": "The master behind", "./inv commander.open": "Redis Commander"}
@@ -36,7 +39,10 @@ def test_each_command_has_an_expected_output() -> None:
 def test_everyday_commands(tmp_path: Path) -> None:
     with default_set(tmp_path / "work", f"127.111.{os.getpid() % 250}.0/24") as (reader, tmux):
         reader.follow(Step("./inv connect -- SET greeting hello"))  # `memory` needs a key
-        outputs = {line: reader.follow(Step(line, [OUTPUT[line]])) for line in COMMANDS}
+        outputs = {
+            line: reader.follow(Step(line.replace("FILE", "backups/*.rdb --yes"), [OUTPUT[line]]))
+            for line in COMMANDS
+        }
         for command, title in TITLES.items():
             (url,) = re.findall(r"http://\S+", outputs[command])
             assert title in str(get_text(url))
