@@ -208,7 +208,7 @@ def show_access(environment: Environment) -> None:
     rows = {
         "Sentinels": ", ".join(access.sentinel_endpoints),
         "master name": access.master_name,
-        "user": f"{access.redis.name}; `{CMD} connect env` prints the password",
+        "user": f"{access.redis.name}; `{CMD} connect env --no-cache` prints the password",
         "TLS": access.ca and f"the CA is {output.short_path(access.ca)}",
         "firewall": _firewall_advice(environment),
         "proxy": ", ".join(map(str, access.proxies)),

@@ -90,7 +90,8 @@ def _ask(facts: str, keep_up: Callable[[], object], *, yes: bool) -> bool:
     ERR.print(output.wrapped(facts, ERR))
     if yes:
         return True
-    note(f"To prepare them, run `{CMD} connect env` or `{CMD} typo3.settings` in another shell.")
+    commands = f"`{CMD} connect env --site NAME` or `{CMD} typo3.settings`"
+    note(f"To prepare them, run {commands} in another shell.")
     with suppress(termios.error):  # discard type-ahead
         termios.tcflush(sys.stdin, termios.TCIFLUSH)
     if not streams.show_question("Switch now? [y/N] "):

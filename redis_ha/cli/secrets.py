@@ -51,7 +51,7 @@ def rotate(
 
 def _hand_out(others: list[str] | None) -> str:
     """Return who still needs the new passwords. `others` lacks the sites, which have them."""
-    source = f"the new ones from `{CMD} connect env`"
+    source = f"the new ones from `{CMD} connect env --no-cache`"
     if others is None:
         return f"give the clients {source}"
     if others:
@@ -77,7 +77,7 @@ def _show_rotation(result: Rotation, others: list[str] | None = None) -> None:
             "send a wrong password",
         )
     if result.created:
-        say(f"`{CMD} connect env` prints the new login for your applications")
+        say(f"`{CMD} connect env --no-cache` prints the new login for your applications")
     else:
         say(f"the current passwords stay valid; after a leak, run `{CMD} secrets.rotate --revoke`")
 

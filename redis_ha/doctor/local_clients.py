@@ -29,7 +29,7 @@ def findings(environment: Environment, snapshot: Snapshot) -> Iterator[Finding]:
                 "local clients",
                 Severity.NOTE,
                 f"{number} on {name}",
-                f"connect through the Sentinels or a proxy; see `{CMD} connect env`",
+                f"connect through the Sentinels or a proxy; see `{CMD} connect env --site NAME`",
                 f"they use {LOOPBACK} or a socket, and get READONLY while {name} is a replica",
                 node=name,
             )
