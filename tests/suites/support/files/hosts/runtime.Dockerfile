@@ -6,3 +6,5 @@ ARG NAME
 ARG PROGRAMS
 COPY . /usr/local/lib/${NAME}/
 RUN for program in ${PROGRAMS}; do ln -s "../lib/${NAME}/bin/$program" /usr/local/bin/; done
+# Its OpenSSL looks for a file in the folder that it came from, and fails if it may not look there
+RUN chmod 755 /root
