@@ -251,14 +251,12 @@ def test_orphaned_server_that_does_not_stop_is_killed(
     monkeypatch.setattr(local, "STOPS_S", 0)
     folder = own_state / "default/local/redis1/var/lib/redis"
     folder.mkdir(parents=True)
-    server = shutil.copy(sys.executable, own_state / "redis-server")
+    server = shutil.copy("/bin/sleep", own_state / "redis-server")
     monkeypatch.setattr(local, "locate_server", lambda: Path(server))
-    busy = "import signal as s, time; s.signal(15, s.SIG_IGN); print(1, flush=True); time.sleep(60)"
     lines: list[str] = []
-    words = [server, "-c", busy]
-    with subprocess.Popen(words, cwd=folder, stdout=subprocess.PIPE) as stray:
-        assert stray.stdout
-        stray.stdout.readline()
+    handler = signal.signal(signal.SIGTERM, signal.SIG_IGN)  # a child inherits this
+    with subprocess.Popen([server, "60"], cwd=folder) as stray:
+        signal.signal(signal.SIGTERM, handler)
         provider.down(purge=False, log=lines.append)
         assert stray.wait(timeout=5) == -signal.SIGKILL
     assert lines == [f"orphaned process {stray.pid} did not stop within 30 s: killed"]
