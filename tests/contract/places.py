@@ -59,6 +59,7 @@ def copy_checkout(root: Path, under: Sequence[str] = ()) -> Checkout:
             "files",
             "provision",
             "inventories",
+            "requirements/monitor.txt",
         ],
         check=True,
         capture_output=True,
