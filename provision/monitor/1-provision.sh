@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Install Python with its module venv for the monitor. With --check, this fails if the system's is too old.
-# usage: 1-provision.sh [--check] [--payload FOLDER]; see ../common/role.sh
+# usage: 1-provision.sh [--check | --payload FOLDER]; see ../common/role.sh
 #   --payload  also test that the machine can get all that 2-configure.sh installs: the folder has its
 #              `tools` and `requirements.txt`
 set -euo pipefail
@@ -49,6 +49,7 @@ install_python() {
 main() {
 	local python
 	parse_role "$@"
+	[ -z "$CHECK" ] || PAYLOAD= # the test writes files
 	[ -z "$PAYLOAD" ] || require_tools
 	if ! python=$(monitor_python); then
 		install_python
