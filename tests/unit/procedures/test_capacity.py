@@ -160,4 +160,4 @@ def test_only_the_first_run_recommends_a_backlog(empty):
     change_redis(empty, maxmemory="10gb")
     for _ in range(2):
         empty.provision()
-        assert sum('add `repl-backlog-size = "512mb"`' in line for line in empty.lines) == 1
+        assert sum('add `repl-backlog-size = "auto"`' in line for line in empty.lines) == 1
