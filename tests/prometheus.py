@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import urlencode
-from urllib.request import ProxyHandler, build_opener
 
 from filelock import FileLock
 
 from redis_ha import proc
+from redis_ha.nodes.pages import open_page
 from redis_ha.wait import wait_until
 from tests.servers import FETCH_TIMEOUT_S
 
@@ -44,7 +44,7 @@ def _unpack(package: str) -> None:
 
 def get(url: str) -> str:
     """Return a page of this machine."""
-    with build_opener(ProxyHandler({})).open(url, timeout=30) as reply:
+    with open_page(url, timeout_s=30) as reply:
         return reply.read().decode()
 
 

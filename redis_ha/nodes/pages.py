@@ -24,9 +24,14 @@ EMULATION_FACTOR = 10
 
 def open_page(page: "str | Request", timeout_s: float) -> "HTTPResponse":
     """Send a request without the user's HTTP proxy, which cannot reach the nodes."""
+    from urllib.error import HTTPError
     from urllib.request import ProxyHandler, build_opener  # slow, and `status` opens no page
 
-    response: HTTPResponse = build_opener(ProxyHandler({})).open(page, timeout=timeout_s)
+    try:
+        response: HTTPResponse = build_opener(ProxyHandler({})).open(page, timeout=timeout_s)
+    except HTTPError as error:
+        error.close()  # it has the connection, and callers only ask for the status
+        raise
     return response
 
 

@@ -69,8 +69,9 @@ def base(running: Environment, node: Node) -> str:
 def load(url: str, **headers: str) -> tuple[int, str, str]:
     """Load a page; return the status, the body and the cookie."""
     request = urllib.request.Request(url, headers=headers)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with open_page(request, timeout_s=20) as response:
+        with opener.open(request, timeout=20) as response:
             body = response.read().decode()
             return (
                 response.status,
