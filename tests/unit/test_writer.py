@@ -41,3 +41,16 @@ def test_unanswered_write_is_found(pair, number):
         assert writer.count_unanswered(client) == 0
         client.rpush(*client.keys("numbers:*"), number)
         assert writer.count_unanswered(client) == 1
+
+
+@pytest.mark.parametrize(
+    ("command", "problem"), [(("RPUSH", 0), "ran twice"), (("LPOP",), "is lost")]
+)
+def test_push_that_did_not_run_once_is_found(pair, command, problem):
+    with Writer(lambda: pair.master.client) as writer:
+        writer.wait_for_more()
+    with pair.master.client as client:
+        writer.assert_each_push_ran_once(client)
+        client.execute_command(command[0], *client.keys("numbers:*"), *command[1:])
+        with pytest.raises(AssertionError, match=problem):
+            writer.assert_each_push_ran_once(client)

@@ -132,5 +132,11 @@ class Writer(Thread):
             assert numbers, f"no number was pushed: {self.errors[-1:]}"
             return len(numbers) - len(self._answered.intersection(numbers))
 
+    def assert_each_push_ran_once(self, client: redis.Redis) -> None:
+        """A push without a reply may have run, but not twice."""
+        numbers = [int(number) for number in client.lrange(self._list, 0, -1)]
+        assert len(numbers) == len({*numbers}), "a push ran twice"
+        assert not self._answered.difference(numbers), "an acknowledged push is lost"
+
     def delete_keys(self, client: redis.Redis) -> None:
         client.unlink(self._list, *self.confirmed)
