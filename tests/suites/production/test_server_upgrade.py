@@ -29,6 +29,9 @@ TABLES = """
 [access]
 tls = true
 
+[proxy]
+php_sessions = true
+
 [[site.logins]]
 kind = "php-sessions"
 folder = "/etc/site"
