@@ -1,6 +1,7 @@
 """Random conversations get the same bytes through the proxy as from a single Redis."""
 
 import hashlib
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -111,6 +112,19 @@ def send_in_pieces(random: Random, client: RawClient, data: bytes) -> None:
     client.socket.sendall(data[start:])
 
 
+def reference_replies(direct: RawClient, count: int) -> Iterator[bytes]:
+    """After a blocking command, Valkey 9.1.0 may leave a long pipeline until more bytes arrive."""
+    for _ in range(count):
+        while direct.is_silent():
+            direct.socket.sendall(b"\r\n")  # it has no reply
+        yield direct.read()
+
+
+def comparable(replies: bytes) -> bytes:
+    """Hide the order in which `UNSUBSCRIBE` leaves the channels: each server has its own."""
+    return re.sub(rb"(\nunsubscribe\r\n\$1\r\n)[ab]", rb"\1?", replies)
+
+
 def digest_of(client: RawClient) -> bytes:
     return client.call("DEBUG DIGEST")
 
@@ -131,7 +145,8 @@ def test_replies_and_data_equal_those_of_a_single_redis(
                     changes.append(operator.submit(bare.switch_over))
                 send_in_pieces(random, proxied, data)
                 direct.socket.sendall(data)
-                assert proxied.read(count) == direct.read(count), f"seed {number}: {data[:200]}"
+                replies, expected = proxied.read(count), b"".join(reference_replies(direct, count))
+                assert comparable(replies) == comparable(expected), f"seed {number}: {data[:200]}"
         assert bool([change.result() for change in changes]) is changes_master
         assert digest_of(bare.raw()) == digest_of(direct)
 

@@ -39,7 +39,8 @@ def test_an_idle_connection_keeps_its_login_and_its_settings(bare: BareProxy, ch
         with bare.admin(name) as server:
             server.call("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@all")
     client = after(bare, "HELLO 3 AUTH shop secret SETNAME till", "SELECT 2", "CLIENT NO-EVICT on")
-    client.call("SELECT 99", "AUTH shop wrong", "SET key value")
+    # Redis 8.8 omits its reply to a wrong password if another reply is waiting
+    client.call("AUTH shop wrong", "SELECT 99", "SET key value")
     bare.wait_for_replicas(2)
     change(bare)
     fields = {*client.call("CLIENT INFO").decode().split()}
