@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from itertools import chain
 from pathlib import Path
 from stat import S_IMODE
+from threading import get_native_id
 from zlib import crc32
 
 from redis_ha import places
@@ -179,7 +180,7 @@ def write_private(path: Path, text: str, mode: int = 0o600, *, is_durable: bool 
     Raises:
         Unwritable: the file cannot be written.
     """
-    draft = path.with_name(f".{path.name}.{os.getpid()}")
+    draft = path.with_name(f".{path.name}.{get_native_id()}")  # other threads may write it too
     try:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:

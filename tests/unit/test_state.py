@@ -1,5 +1,7 @@
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import IO
 
@@ -199,3 +201,12 @@ def test_renamed_inventory_leaves_an_abandoned_environment(tmp_path: Path) -> No
     assert state.abandoned(other) == []
     state.forget("shop", "local")
     assert state.abandoned(store) == []
+
+
+def test_two_threads_can_write_one_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    both_have_written = threading.Barrier(2, timeout=30)
+    monkeypatch.setattr(os, "fsync", lambda _: both_have_written.wait())
+    write = partial(state.write_private, tmp_path / "file", is_durable=True)
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(write, ("one", "other")))
+    assert (tmp_path / "file").read_text() in ("one", "other")
