@@ -202,7 +202,7 @@ class Client:
             if self._needs_replay and (replay := conversation.replay()):
                 upstream.send(replay)
         self._is_linked = not conversation.is_replaying
-        if self._is_linked and len(upstream.backlog) < BUFFER_LIMIT:
+        if self._is_linked and conversation.unsent and len(upstream.backlog) < BUFFER_LIMIT:
             may_finish = self._must_finish and master.notices.step and master.ended_s is None
             highest_effect = WRITE if may_finish else master.highest_effect
             is_reading = len(self._downstream.backlog) < BUFFER_LIMIT

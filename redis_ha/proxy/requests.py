@@ -19,6 +19,7 @@ MAX_INLINE = 64 * 1024
 """As in Redis."""
 MAX_NAME = 256
 MAX_HEADER = 16
+MAX_CACHED = 256
 ARRAY, STRING = b"*$"
 _HEAD = re.compile(rb"\*\d{1,10}\r\n\$\d{1,3}\r\n[^\r\n]{0,%d}\r\n" % MAX_NAME).match
 _ARRAY_HEADER = re.compile(rb"\*(0|-?[1-9]\d{0,9})\r\n").match
@@ -98,15 +99,14 @@ class RequestParser:
         try:
             position = self._continue(data, 0, requests) if self._missing or self._overhang else 0
             while position < len(data):
-                position = _read_run(data, position, requests)
-                if position < len(data):
-                    position = self._read_other(data, position, requests)
+                end = _read_complete(data, position, requests)
+                position = end if end > position else self._read_other(data, position, requests)
         except ProtocolError as error:
             self.error = error
         return requests
 
     def _read_other(self, data: bytes, start: int, requests: list[Request]) -> int:
-        """Read a request that is not plain, or not complete; return the position after it."""
+        """Read a request that is unusual, or not complete; return the position after it."""
         if data[start] != ARRAY:
             return self._read_inline(data, start, requests)
         header = _ARRAY_HEADER(data, start)
@@ -160,16 +160,19 @@ class RequestParser:
         return end
 
 
-def _read_run(data: bytes, start: int, requests: list[Request]) -> int:
-    """Read the complete plain commands at a position as one request; return where they end."""
+def _read_complete(data: bytes, start: int, requests: list[Request]) -> int:
+    """Read a run of plain commands, or one other command; return where the request ends."""
     position, size, count, highest = start, len(data), 0, NOTHING
     while position < size and (head := _HEAD(data, position)):
-        effect, missing = _plain_head(head[0])
-        if not effect:
+        effect, missing = _read_head(head[0])
+        if effect is None or (count and not effect):
             break
         end, missing = _skip_strings(data, head.end(), missing)
         if missing or end > size:
             break
+        if not effect:
+            requests.append(_classify(data[start:end]))
+            return end
         position, count = end, count + 1
         if effect > highest:  # noqa: PLR1730 - `max` takes five times as long
             highest = effect
@@ -179,12 +182,15 @@ def _read_run(data: bytes, start: int, requests: list[Request]) -> int:
 
 
 @lru_cache(maxsize=1024)
-def _plain_head(head: bytes) -> tuple[int, int]:
-    """Return the effect of a plain command and the number of its arguments, from its beginning."""
+def _read_head(head: bytes) -> tuple[int | None, int]:
+    """Return the effect of a command and the number of its arguments, from its beginning.
+
+    The effect is `NOTHING` if the command is not plain, and None if its beginning is not valid.
+    """
     array, _, name, _ = head.split(b"\r\n")
     count = int(array[1:])
     is_valid = count > 0 and head == b"*%d\r\n$%d\r\n%s\r\n" % (count, len(name), name)
-    return PLAIN.get(name.upper(), NOTHING) if is_valid else NOTHING, count - 1
+    return PLAIN.get(name.upper(), NOTHING) if is_valid else None, count - 1
 
 
 def _skip_strings(data: bytes, position: int, count: int) -> tuple[int, int]:
@@ -208,17 +214,27 @@ def _read_words(data: bytes, start: int, limit: int = COPY_LIMIT) -> tuple[list[
 
 def _classify(data: bytes) -> Request:
     """Return the request for one command. Of a large one, `data` may be the beginning."""
+    describe = _describe_cached if len(data) <= MAX_CACHED else _describe
+    effect, name, args, may_block = describe(data)
+    request = Request(data, effect)
+    request.name, request.args, request.may_block = name, args, may_block
+    return request
+
+
+def _describe(data: bytes) -> tuple[int, bytes, tuple[bytes, ...], bool]:
+    """Return a command's effect, name and words, and whether it may block, as in `Request`."""
     words = _read_words(data, 0, 2)[0] or [b"?"]
     name = words[0].upper().replace(b"|", b"?") or b"?"
     if name in CONTAINERS:
         name = b"|".join((name, *words[1:])).upper()
     if name in PLAIN:
-        return Request(data, PLAIN[name])
-    request = Request(data, effect_of(name))
-    request.name = name
-    request.args = tuple(words if name in SCRIPTS else _read_words(data, 0)[0])
-    request.may_block = timeout_position(name, request.args) is not None
-    return request
+        return PLAIN[name], b"", (), False
+    args = tuple(words if name in SCRIPTS else _read_words(data, 0)[0])
+    return effect_of(name), name, args, timeout_position(name, args) is not None
+
+
+_describe_cached = lru_cache(maxsize=256)(_describe)
+"""All connections of an application begin with the same commands."""
 
 
 def _piece(data: bytes) -> Request:
