@@ -1,6 +1,6 @@
 """The interface that users rely on: tests compare it with `released.json`.
 
-`python -m tests.released` wrote that file for release 0.11.0, which has all of the
+`python -m tests.released` wrote that file for release 0.12.0, which has all of the
 earlier releases. Everything in it must remain; additions are fine. Write it again only for a
 release.
 
