@@ -186,16 +186,17 @@ def write_private(path: Path, text: str, mode: int = 0o600, *, is_durable: bool 
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
             file.write(text)
         if is_durable:
-            _sync(draft)
+            sync_to_disk(draft)
         draft.replace(path)
         if is_durable:
-            _sync(path.parent)
+            sync_to_disk(path.parent)
     except OSError as error:  # it has no path if the disk is full
         draft.unlink(missing_ok=True)
         raise Unwritable("", str(path), error.strerror or str(error)) from None
 
 
-def _sync(path: Path) -> None:
+def sync_to_disk(path: Path) -> None:
+    """Return once a file, or the names in a folder, would survive a power cut."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)

@@ -29,6 +29,7 @@ from redis_ha.places import CMD, WORKSPACE, hide_from_git
 from redis_ha.providers import EXISTING, Log, no_log
 from redis_ha.providers.local import find_server
 from redis_ha.provision.capacity import databases_in_use
+from redis_ha.state import sync_to_disk
 from redis_ha.text import last_line, printable
 
 MAGIC = (b"REDIS", b"VALKEY")
@@ -186,7 +187,7 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
         if recipient:
             encryption.encrypt(draft, encrypted, recipient)
             path = path.with_name(f"{path.name}{encryption.SUFFIX}")
-        (encrypted if recipient else draft).rename(path)
+        _store(encrypted if recipient else draft, path)
     except OSError as error:
         raise Unwritable("", str(error.filename or path), str(error.strerror or error)) from None
     finally:
@@ -198,6 +199,14 @@ def _save(environment: Environment, folder: Path, log: Log) -> tuple[BackupFile,
         return BackupFile(path, size, sum(loaded.counts.values())), loaded.counts
     log(f"the backup could not be test-loaded: {printable(loaded.obstacle)}")
     return BackupFile(path, size, None), databases_in_use(source.info)
+
+
+def _store(draft: Path, path: Path) -> None:
+    """Give a backup its name. It must survive a power cut before older ones are deleted."""
+    sync_to_disk(draft)
+    draft.rename(path)
+    with suppress(OSError):  # some network file systems cannot sync a folder
+        sync_to_disk(path.parent)
 
 
 def _fetch(environment: Environment, source: RedisState, path: Path) -> Trial:

@@ -1,5 +1,7 @@
 """Backups and their restoration: where data come from, and which data stay."""
 
+import errno
+import os
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -21,7 +23,7 @@ from redis_ha.backup import (
 )
 from redis_ha.backup.append_only import AppendOnlyFiles
 from redis_ha.cluster.changing import switchover
-from redis_ha.errors import CheckFailed, RedisHaError, Unreachable
+from redis_ha.errors import CheckFailed, RedisHaError, Unreachable, Unwritable
 from redis_ha.inventory.model import Backup
 from redis_ha.monitor import reading
 from redis_ha.operations import lifecycle
@@ -80,6 +82,27 @@ def test_only_the_oldest_backups_are_deleted(fake, tmp_path):
     fake.change(Backup(keep=2))
     file = rdb.take(fake.environment, tmp_path)
     assert retention.backups(tmp_path, "default") == [old[-1], file.path]
+
+
+def test_backup_is_on_the_disk_before_an_older_one_is_deleted(fake, tmp_path, monkeypatch):
+    old, synced = tmp_path / "default-20200101-000000.rdb", {}
+    old.touch()
+    fake.change(Backup(keep=1))
+    monkeypatch.setattr(os, "fsync", lambda fd: synced.update({os.fstat(fd).st_ino: old.exists()}))
+    file = rdb.take(fake.environment, tmp_path)
+    assert synced[file.path.stat().st_ino]
+    assert synced[tmp_path.stat().st_ino]
+    assert not old.exists()
+
+
+def test_backup_that_the_disk_refuses_replaces_no_older_one(fake, tmp_path, monkeypatch):
+    old = tmp_path / "default-20200101-000000.rdb"
+    old.touch()
+    fake.change(Backup(keep=1))
+    monkeypatch.setattr(os, "fsync", Mock(side_effect=OSError(errno.EIO, "Input/output error")))
+    with pytest.raises(Unwritable, match="Input/output error"):
+        rdb.take(fake.environment, tmp_path)
+    assert retention.backups(tmp_path, "default") == [old]
 
 
 def last_result(folder):
