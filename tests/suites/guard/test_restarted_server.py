@@ -4,7 +4,6 @@ The other replicas lack those writes too, so nothing that answers shows the loss
 """
 
 from collections.abc import Iterator
-from pathlib import Path
 from signal import SIGCONT, SIGSTOP
 
 import pytest
@@ -22,6 +21,8 @@ from tests.suites.support.local_set import succeeded
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
 
 SLOW_SYNC = FILES / "slow-sync.c"
+SLOW_FLAG = "../slow-disk"
+"""While this file exists beside a server's data folder, each of its syncs takes 1.5 s."""
 SETS = {f"{one.name}-{size}": (one, size) for one in (SERVERS[0], SERVERS[-1]) for size in (3, 5)}
 WRITES = 20
 AWAY_S = (2, 5, 8)
@@ -30,19 +31,19 @@ with_each_fault = pytest.mark.parametrize("fault", ["crash", "power cut"])
 
 
 @pytest.fixture(scope="module")
-def flag(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the file that makes each sync take 1.5 s."""
-    flag = tmp_path_factory.mktemp("disks") / "slow"
-    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{flag}"')
-    proc.run("cc", *options, "-o", f"{flag}.so", str(SLOW_SYNC))
-    return flag
+def slow_sync(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Return the library that slows the syncs."""
+    library = str(tmp_path_factory.mktemp("disks") / "slow-sync.so")
+    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{SLOW_FLAG}"')
+    proc.run("cc", *options, "-o", library, str(SLOW_SYNC))
+    return library
 
 
 @pytest.fixture(scope="module", params=SETS)
-def writer(flag: Path, request: pytest.FixtureRequest) -> Iterator[Writer]:
+def writer(slow_sync: str, request: pytest.FixtureRequest) -> Iterator[Writer]:
     server, size = SETS[request.param]
     setup = Setup(size, min_replicas=size // 2, down_after_s=2, handover=True)
-    with started(setup, variables={**provided(server), "LD_PRELOAD": f"{flag}.so"}) as nodes:
+    with started(setup, variables={**provided(server), "LD_PRELOAD": slow_sync}) as nodes:
         yield Writer(nodes)
         nodes.save_logs(f"restarted-server-{request.param}")
 
@@ -67,17 +68,22 @@ def settle(writer: Writer) -> str:
     return wait_until(nodes.master, what="a master", timeout_s=RETURNS_S)
 
 
-def restart_without_last_writes(writer: Writer, flag: Path, fault: str) -> list[str]:
+def restart_without_last_writes(writer: Writer, fault: str) -> list[str]:
     """Restart the master without confirmed writes; return the frozen replicas that have them."""
     nodes, master = writer.nodes, settle(writer)
     replicas = [name for name in nodes.names if name != master]
     complete, stale = replicas[::2], replicas[1::2]
+    wait_until(
+        lambda: "everysec" in (nodes.ask(master, "CONFIG", "GET", "appendfsync") or ()),
+        what="the master leaves the syncs to its replicas",
+        timeout_s=RETURNS_S,
+    )
     pause_until(now_s() + 1.5)  # for the last mark to reach the disk
     # The master now gets no further mark, and a replica that loses its link stays held.
     nodes.signal(SIGSTOP, [master, *stale], GUARD)
     for name in stale:
         assert nodes.ask(name, "CLIENT", "KILL", "TYPE", "master")
-    since_s = now_s()
+    since_s, flag = now_s(), Disk(nodes, master).data / SLOW_FLAG
     flag.touch()
     wait_until(
         lambda: writer.write_to(master, 1) and nodes.info(master)["aof_buffer_length"],
@@ -113,18 +119,18 @@ def alarms(nodes: Nodes) -> set[str]:
 
 
 @with_each_fault
-def test_replicas_that_return_in_time_save_the_writes(writer, flag, fault, rounds):
+def test_replicas_that_return_in_time_save_the_writes(writer, fault, rounds):
     for number in range(rounds):
-        away = restart_without_last_writes(writer, flag, fault)
+        away = restart_without_last_writes(writer, fault)
         pause_until(now_s() + AWAY_S[number % len(AWAY_S)])
         assert not lost_after_return(writer, away)
     assert not alarms(writer.nodes)
 
 
 @with_each_fault
-def test_replicas_that_return_too_late_raise_the_alarm(writer, flag, fault, rounds):
+def test_replicas_that_return_too_late_raise_the_alarm(writer, fault, rounds):
     for _ in range(rounds):
-        away = restart_without_last_writes(writer, flag, fault)
+        away = restart_without_last_writes(writer, fault)
         assert writer.write(keys=1)
         assert lost_after_return(writer, away)
         assert alarms(writer.nodes) == set(away)
