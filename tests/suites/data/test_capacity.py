@@ -18,7 +18,7 @@ from tests.suites.support.writes_under_load import under_load
 
 NETWORK, FULL_NETWORK = 205, 130
 SESSIONS = [f"session:{number}" for number in range(2000)]
-TABLES = '[redis]\nmaxmemory = "24mb"\nmaxmemory_policy = "volatile-ttl"\ndatabases = 64\n'
+TABLES = '[redis]\nmaxmemory_policy = "volatile-ttl"\nmaxmemory = "24mb"\ndatabases = 64\n'
 SERVER_CASES = [
     pytest.param(None, id="this machine"),
     *(pytest.param(server, id=server.name, marks=pytest.mark.night) for server in SERVERS),
@@ -53,6 +53,7 @@ def assert_sessions_exist(nodes):
 @contextmanager
 def edited(nodes, old, new):
     text = nodes.inv.inventory.read_text()
+    assert old in text
     nodes.inv.inventory.write_text(text.replace(old, new))
     try:
         yield
