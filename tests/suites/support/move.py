@@ -32,6 +32,7 @@ PORT, SENTINEL_PORT = 6399, 26399
 MASTER_NAME = "old"
 MODULE = Path(__file__).with_name("files") / "json-module.c"
 REDIS_7, REDIS_8, VALKEY_9 = servers.SERVERS
+END_SESSIONS = "End them after the restore? [y/N] "
 KILLER = """
 import os, signal
 from importlib import import_module
@@ -215,8 +216,7 @@ class NewSet:
         with self.inv.start(*args, stdin=terminal) as process:
             try:
                 question = Question(process, keyboard)
-                while not question.is_open and (character := process.stderr.read(1)):
-                    question.text += character
+                question.wait()
                 yield question
             finally:
                 process.kill()
@@ -234,7 +234,9 @@ class NewSet:
         """Run the task that a message advises, and answer yes. It has to succeed."""
         message = re.sub(r" --(inventory|provider) [^ `]+", "", message)  # `inv` adds them
         with self.in_terminal(*shlex.split(advised(message, f"./inv {pattern}"))[1:]) as question:
-            result = question.answer("y")
+            while question.is_open:  # a move keeps the sessions
+                question.answer_and_wait("n" if question.text.endswith(END_SESSIONS) else "y")
+            result = question.result()
         return succeeded(replace(result, err=question.text + result.err))
 
 
@@ -272,6 +274,16 @@ class Question:
     @property
     def is_open(self) -> bool:
         return self.text.endswith("[y/N] ")
+
+    def wait(self) -> None:
+        """Read the output until the command asks, or has ended."""
+        while not self.is_open and (character := self.process.stderr.read(1)):
+            self.text += character
+
+    def answer_and_wait(self, text: str) -> None:
+        os.write(self.keyboard, f"{text}\n".encode())
+        self.text += f"{text}\n"
+        self.wait()
 
     def answer(self, text: str) -> inv_module.Result:
         os.write(self.keyboard, f"{text}\n".encode())
