@@ -69,6 +69,8 @@ class Link:
         self.is_open = False
         self._channel.close()
         self._expected.clear()
+        # The callbacks refer to this link, and such a cycle would wait for the garbage collector.
+        self.on_message = self.on_close = ignore
 
     def _receive(self, data: bytes) -> None:
         data = self._tail + data
@@ -98,7 +100,8 @@ class Link:
             self._fail(replies[0])
 
     def _fail(self, error: OSError | None) -> None:
+        on_close = self.on_close
         self.close()
         # At `maxclients`, a server sends its error and closes the connection.
         refusals = (reply for reply in self._replies if isinstance(reply, Refused))
-        self.on_close(next(refusals, error or ConnectionError("it has closed the connection")))
+        on_close(next(refusals, error or ConnectionError("it has closed the connection")))
