@@ -18,7 +18,6 @@ from redis_ha.guard.stream import tls_context
 from .config import Server
 
 READ_BYTES = 120 * 1024
-"""For larger buffers, `malloc` would map memory at each read."""
 LONGEST_TURN_S = 0.25
 WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
@@ -32,11 +31,13 @@ class Loop:
 
     Attributes:
         now_s: the time of this turn. It skips stalls of the process, so they make no server late.
+        buffer: serves all reads. A new one for each, cut to its content, would fragment the heap.
     """
 
     def __init__(self) -> None:
         self.epoll = select.epoll()
         self.handlers: dict[int, Callable[[int], None]] = {}
+        self.buffer = memoryview(bytearray(READ_BYTES))
         self.now_s = self._real_s = time.monotonic()
 
     def turn(self, timeout_s: float) -> None:
@@ -123,15 +124,16 @@ class Channel:
         try:
             if events != EPOLLIN and not self._handle_other(events):
                 return
+            buffer = self._loop.buffer
             try:
-                data = self._socket.recv(READ_BYTES)
+                size = self._socket.recv_into(buffer)
             except WOULD_BLOCK:
                 return
             except OSError as error:
                 self._end(error)
                 return
-            if data:
-                self.on_data(data)
+            if size:
+                self.on_data(buffer[:size].tobytes())
             else:
                 self._end(None)
         except Exception as error:  # a defect ends one connection. Its message might show data.
