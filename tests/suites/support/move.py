@@ -234,8 +234,10 @@ class NewSet:
         """Run the task that a message advises, and answer yes. It has to succeed."""
         message = re.sub(r" --(inventory|provider) [^ `]+", "", message)  # `inv` adds them
         with self.in_terminal(*shlex.split(advised(message, f"./inv {pattern}"))[1:]) as question:
-            while question.is_open:  # a move keeps the sessions
-                question.answer_and_wait("n" if question.text.endswith(END_SESSIONS) else "y")
+            if question.is_open:
+                question.answer_and_wait("y")
+            if question.text.endswith(END_SESSIONS):  # a move keeps them
+                question.answer_and_wait("n")
             result = question.result()
         return succeeded(replace(result, err=question.text + result.err))
 
