@@ -19,6 +19,7 @@ from redis_ha.faults.target import REDIS, Target, TargetNode
 from redis_ha.nodes import Node, uploaded
 from redis_ha.nodes.environment import Environment
 from redis_ha.wait import now_s, pause_until, wait_until
+from tests.suites.support.without_guards import without_guards
 
 TILT_S = 2.5
 PINGS = 100
@@ -341,12 +342,19 @@ def test_redis_refuses_writes_while_its_disk_is_full(environment: Environment) -
 def test_a_full_disk_heals_after_redis_has_dropped_its_pending_writes(
     environment: Environment,
 ) -> None:
-    """A full copy turns the append-only file off and on. Here a write meets the next rewrite."""
+    """A full copy turns the append-only file off and on. Here a write meets the next rewrite.
+
+    Only a server with `appendfsync everysec` survives that. The guard would set `always` again.
+    """
     target = make_target(environment, "disk-full", "replica")
     node = target.nodes[0].node
     stuck = {"aof_last_write_status": "err", "aof_buffer_length": 0}
-    with faults.inject("disk-full", target), redis_client(environment, node) as client:
-        commands = client.pipeline(transaction=False)
+    with (
+        without_guards(node),
+        faults.inject("disk-full", target),
+        redis_client(environment, node) as client,
+    ):
+        commands = client.pipeline(transaction=False).config_set("appendfsync", "everysec")
         commands.config_set("replica-read-only", "no", "replica-ignore-disk-write-errors", "yes")
         commands.config_set("appendonly", "no").config_set("appendonly", "yes")
         commands.set("during", 1).delete("during").config_set("replica-read-only", "yes")
