@@ -50,14 +50,10 @@ class Notices:
         now_s = self._loop.now_s
         if self.step and now_s - self.step_s > LIFETIMES_S[self.step]:
             self._begin("")
-        if self._next is None:
-            if now_s >= self._renew_s and not (self.step and self._link):
-                self._subscribe()
-        elif self._next_subscribed_s is None:
-            if now_s - self._next.opened_s > TIMEOUT_S:
-                self._drop(self._next)
-        elif now_s - self._next_subscribed_s > OVERLAP_S:
-            self._keep_only(self._next)
+        if self._next is not None:
+            self._end_attempt(self._next)
+        if self._next is None and now_s >= self._renew_s and not (self.step and self._link):
+            self._subscribe()
 
     def answer(self) -> None:
         """Report that the message has been carried out. The sender counts the subscriptions."""
@@ -84,15 +80,22 @@ class Notices:
         self.has_connected = True
 
     def _subscribed(self, link: Link, replies: Replies) -> None:
-        if isinstance(replies[0], Refused):
-            self._drop(link)
-            self._renew_s = self._loop.now_s + TIMEOUT_S
-            return
-        self._renew_s, self._next_subscribed_s = self._loop.now_s + RENEWAL_S, self._loop.now_s
         self.has_connected = True
-        if self._link is None:
-            self._keep_only(link)
+        # A refused link stays until the next attempt, so that the monitor sees the proxy.
+        if not isinstance(replies[0], Refused):
+            self._renew_s, self._next_subscribed_s = self._loop.now_s + RENEWAL_S, self._loop.now_s
+            if self._link is None:
+                self._keep_only(link)
         self._on_change()
+
+    def _end_attempt(self, link: Link) -> None:
+        """Give up a new link, or let it replace the old one, once its time has come."""
+        now_s = self._loop.now_s
+        if self._next_subscribed_s is None:
+            if now_s - link.opened_s > TIMEOUT_S:
+                self._drop(link)
+        elif now_s - self._next_subscribed_s > OVERLAP_S:
+            self._keep_only(link)
 
     def _drop(self, link: Link) -> None:
         link.close()

@@ -1,5 +1,6 @@
 """When the proxy takes a server as the master, gives it up, and lets clients wait."""
 
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -192,6 +193,21 @@ def test_without_a_master_commands_wait_and_idle_connections_stay(bare: BareProx
     bare.name_master("redis1", *NODES)
     bare.wait_for(lambda status: status.master == "redis1")
     assert idle.call("INCR n") == b":1\r\n"
+
+
+def test_proxy_that_may_not_subscribe_stays_visible_to_the_monitor(bare: BareProxy) -> None:
+    with bare.admin("redis1") as master:
+        master.call("ACL", "SETUSER", "default", "-subscribe")
+        master.call("CLIENT", "KILL", "TYPE", "pubsub")
+        pause_until(now_s() + STALL_S)
+        assert not drain.listeners(master)
+        wait_until(
+            lambda: re.search(rf"name={drain.LISTENER} age=[1-9]", master.call("CLIENT", "LIST")),
+            what="a connection stays open",
+            timeout_s=30,
+        )
+        master.call("ACL", "SETUSER", "default", "+subscribe")
+        wait_until(lambda: drain.listeners(master), what="the proxy listens", timeout_s=30)
 
 
 @pytest.mark.parametrize(
