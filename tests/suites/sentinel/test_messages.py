@@ -4,7 +4,6 @@ import os
 import signal
 import sys
 from contextlib import contextmanager, suppress
-from pathlib import Path
 
 import pytest
 
@@ -108,12 +107,11 @@ def test_dead_proxy(nodes, proxy, folder):
 
 def test_frozen_proxy(proxy, folder):
     pid = proxy.pid(PROXY)
-    worker = int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
-    os.kill(worker, signal.SIGSTOP)
+    os.kill(pid, signal.SIGSTOP)
     try:
         expect(folder / "sent", PROXY_DOWN)
     finally:
-        os.kill(worker, signal.SIGCONT)
+        os.kill(pid, signal.SIGCONT)
 
 
 def test_queue_that_keeps_filling_the_master(nodes, folder):
