@@ -1,5 +1,7 @@
 """A move to existing machines with systemd, firewall and TLS, with a reboot during the copy."""
 
+import json
+
 import pytest
 
 from redis_ha.cluster.changing import wait
@@ -17,10 +19,13 @@ def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):
     first = machines.environment.node("server1")
     gateway = f"{first.address.rpartition('.')[0]}.1"
     machines.accept_host_keys()
-    nodes = NewSet(machines.inventory(f'[access]\ntls = true\nallow_from = ["{gateway}/32"]\n'))
     (password_file := tmp_path / "password").write_text(PASSWORD)
     password_file.chmod(0o600)
     with running(SourceServer(tmp_path / "source", gateway, password=PASSWORD)) as source:
+        # Docker's masquerading can give the writer another address of this machine.
+        writer = source.client().client_info()["addr"].partition(":")[0]
+        access = f"[access]\ntls = true\nallow_from = {json.dumps(sorted({gateway, writer}))}\n"
+        nodes = NewSet(machines.inventory(access))
         words = (source.url, "--password-file", str(password_file))
         with writing(source, pause_s=0.02) as writes, nodes.asking(*words) as question:
             assert docker("restart", container(machines.environment, first))
