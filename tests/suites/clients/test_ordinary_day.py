@@ -126,7 +126,9 @@ def live_through(day: Day, disturb: Disturbance) -> Outcome:
     changes = max(epochs[1] - epochs[0], after.master != before.master)
     # One replica is enough for writes, so only the shorter of their stalls counts.
     of_replicas = [stalls.pop(f"redis of {replica.name}") for replica in before.replicas]
-    return Outcome(harms, int(changes), max(min(of_replicas), *stalls.values()))
+    if disturb is not ordinary_day.slow_syncs:  # replicas wait for each sync, on any machine
+        stalls["the replicas"] = min(of_replicas)
+    return Outcome(harms, int(changes), max(stalls.values()))
 
 
 @pytest.mark.parametrize(
