@@ -1,7 +1,5 @@
 """A move to existing machines with systemd, firewall and TLS, with a reboot during the copy."""
 
-import json
-
 import pytest
 
 from redis_ha.cluster.changing import wait
@@ -22,10 +20,7 @@ def test_no_write_is_lost_after_a_reboot_of_the_first_node(machines, tmp_path):
     (password_file := tmp_path / "password").write_text(PASSWORD)
     password_file.chmod(0o600)
     with running(SourceServer(tmp_path / "source", gateway, password=PASSWORD)) as source:
-        # Docker's masquerading can give the writer another address of this machine.
-        writer = source.client().client_info()["addr"].partition(":")[0]
-        access = f"[access]\ntls = true\nallow_from = {json.dumps(sorted({gateway, writer}))}\n"
-        nodes = NewSet(machines.inventory(access))
+        nodes = NewSet(machines.inventory(source.access_table(f"{gateway}/32")))
         words = (source.url, "--password-file", str(password_file))
         with writing(source, pause_s=0.02) as writes, nodes.asking(*words) as question:
             assert docker("restart", container(machines.environment, first))

@@ -1,6 +1,7 @@
 """A source server with writers, and a new set of local nodes that moves in from it."""
 
 import fnmatch
+import json
 import os
 import pty
 import re
@@ -82,6 +83,15 @@ class SourceServer:
     def __call__(self, *args):
         with self.client() as client:
             return client.execute_command(*args)
+
+    def access_table(self, network: str) -> str:
+        """Return an `[access]` with TLS, whose firewall admits a network and this source's clients.
+
+        Docker's masquerading can give them another address of this machine.
+        """
+        address = self("CLIENT INFO")["addr"].partition(":")[0]
+        networks = json.dumps(sorted({network, f"{address}/32"}))
+        return f"[access]\ntls = true\nallow_from = {networks}\n"
 
     def start(self) -> None:
         flags = (

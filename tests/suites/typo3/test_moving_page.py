@@ -92,8 +92,7 @@ def test_users_stay_logged_in_after_the_move_and_a_failover(machines, tmp_path):
         assert source("INFO", "keyspace")["db0"]["keys"]
 
         machines.accept_host_keys()
-        access = f'[access]\ntls = true\nallow_from = ["{walk.network}"]\n'
-        nodes = NewSet(machines.inventory(access))
+        nodes = NewSet(machines.inventory(source.access_table(str(walk.network))))
         with nodes.asking(source.url, "--password-file", str(password_file)) as question:
             prepare_the_site(walk, nodes)
             users.append(logged_in_user(web.address))
