@@ -17,6 +17,8 @@ from tempfile import TemporaryDirectory
 from rich.console import Console
 from rich.table import Table
 
+from redis_ha.cluster.reading.client import redis_client
+from redis_ha.guard import durability
 from redis_ha.nodes.environment import opened
 from redis_ha.operations import benchmark, lifecycle
 from redis_ha.provision.request import ProvisionRequest
@@ -73,6 +75,10 @@ def running(folder: Path, name: str, network: int) -> Iterator[Callable[[], floa
             for node in environment.redis_nodes:
                 node.units.hold(guard.NAME)
                 node.units.kill(guard.NAME)
+                # A guard would soon set these. A new set's master still syncs each write.
+                sync = durability.EVERYSEC if node.name == master.name else durability.ALWAYS
+                with redis_client(environment, node) as client:
+                    client.config_set("appendfsync", sync)
         login = stack.enter_context(benchmark.temporary_user(environment, master))
 
         def measure() -> float:
