@@ -4,6 +4,7 @@
 written to `reports/`. Run this module to copy the rows of a new run into them.
 """
 
+import textwrap
 from collections import defaultdict
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from tests.unit.docs.reference_run import table
 
 MEASURED = Path(__file__).with_suffix(".md")
 ORDINARY = MEASURED.with_name("ordinary.md")
+LINE_LENGTH = 100
 Row = dict[str, str]
 FIGURES = ("pause", "lost", "unconfirmed")
 KEPT = "a kept connection writes again"
@@ -50,9 +52,10 @@ def summary(measured: str) -> str:
         f"{sets[0]['fault']} ({one['set']})" for sets in faults for one in sets if one[KEPT] == "no"
     ]
     exceptions = f", except these: {'; '.join(stranded)}" if stranded else ", on both sets"
+    sentence = f"The client that keeps its connection wrote again after every fault{exceptions}."
     return (
         f"{table(('fault', *columns), 'l' + 'r' * len(columns), cells)}\n"
-        f"The client that keeps its connection wrote again after every fault{exceptions}.\n"
+        f"{textwrap.fill(sentence, LINE_LENGTH)}\n"
     )
 
 
