@@ -63,6 +63,8 @@ class Notices:
 
     def renew(self) -> None:
         """Subscribe again soon, with the current login."""
+        if self._next_subscribed_s is None:
+            self._keep_only(self._link)  # Ends an attempt with the old login.
         self._renew_s = self._loop.now_s
 
     def close(self) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from redis_ha.cluster.changing import wait
 from redis_ha.guard import drain
+from redis_ha.proxy import notices
 from redis_ha.guard.server import client_fields
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import servers
@@ -208,6 +209,18 @@ def test_proxy_that_may_not_subscribe_stays_visible_to_the_monitor(bare: BarePro
         )
         master.call("ACL", "SETUSER", "default", "+subscribe")
         wait_until(lambda: drain.listeners(master), what="the proxy listens", timeout_s=30)
+
+
+def test_reload_repeats_a_refused_subscription_at_once(bare: BareProxy) -> None:
+    with bare.admin("redis1") as master:
+        master.call("ACL", "SETUSER", "default", "-subscribe")
+        master.call("CLIENT", "KILL", "TYPE", "pubsub")
+        wait_until(lambda: master.call("ACL", "LOG"), what="a refusal", timeout_s=30)
+        refused_s = now_s()
+        master.call("ACL", "SETUSER", "default", "+subscribe")
+        bare.reload()
+        wait_until(lambda: drain.listeners(master), what="the proxy listens", timeout_s=30)
+        assert now_s() - refused_s < notices.TIMEOUT_S / 2
 
 
 @pytest.mark.parametrize(
