@@ -13,6 +13,7 @@ from redis_ha import ports, state
 from redis_ha.cluster.changing.wait import wait_healthy
 from redis_ha.nodes.environment import opened
 from redis_ha.providers import ssh_keys
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from redis_ha.verdict.read import read_verdict
 from redis_ha.wait import now_s
 from tests.contract.inv import Inv
@@ -205,13 +206,27 @@ def test_replica_that_has_just_frozen_is_down(site):
     assert f"{name} is down" in map(str, problems)
 
 
-def test_failed_addition_is_taken_back(site):
-    file = "/etc/redis/guard.conf"
-    site.run(3, "mount", "--bind", file, file)  # it cannot be replaced
+def fail_to_add_a_node(site, file):
+    """Run `up` with a fourth node, while a file of the third one cannot be replaced."""
+    site.run(3, "mount", "--bind", file, file)
     try:
-        assert site.inventory((1, 2, 3, 4))("up").status
+        result = site.inventory((1, 2, 3, 4))("up")
     finally:
         site.run(3, "umount", file)
+    assert result.status
+    assert f"cannot write {file}" in result.err
+
+
+def test_new_node_does_not_start_before_all_guards_know_it(site):
+    fail_to_add_a_node(site, "/etc/redis/guard.conf")
+    assert site.running(4) == 0
+    site.up()
+
+
+def test_failed_addition_is_taken_back(site):
+    script = f"{DEFAULT_LAYOUT.scripts}/data-disk.sh"
+    site.run(3, "sed", "-i", "$a # outdated", script)
+    fail_to_add_a_node(site, script)
     assert site.running(4) == len(UNITS)
     site.up()
     assert site.running(4) == 0
