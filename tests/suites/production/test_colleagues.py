@@ -108,6 +108,7 @@ def test_record_of_0_5_0_protects_the_history_and_the_application_server(team, a
 def test_new_record_protects_each_of_them(team, app1):
     use_release(team.anna)
     succeeded(team.anna("up"))
+    team.ben.import_from(team.anna)  # the upgrade has added the user `proxy`
     team.ben.pull(PLAIN, app1)
     require_question(team, "provision", SHORTENS)
     team.ben.pull(HISTORY)
