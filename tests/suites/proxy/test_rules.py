@@ -10,8 +10,8 @@ import pytest
 
 from redis_ha.cluster.changing import wait
 from redis_ha.guard import drain
-from redis_ha.proxy import notices
 from redis_ha.guard.server import client_fields
+from redis_ha.proxy import notices
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests import servers
 from tests.suites.support import applications
