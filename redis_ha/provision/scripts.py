@@ -7,6 +7,7 @@ from functools import wraps
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from redis_ha import interrupt
+from redis_ha.cluster.changing import wait
 from redis_ha.concurrency import for_each
 from redis_ha.errors import CommandFailed, NotStarted
 from redis_ha.nodes import Node, Script, echo, uploaded
@@ -292,9 +293,11 @@ class ScriptRun:
             changed = self._run_script(node, names, script, flags, task.describe)
         if not changed:
             return
-        for role in task.roles:
-            if settle := hooks.SETTLE.of(role.name):
-                with interrupt.resumable():
+        with interrupt.resumable():
+            if REDIS in changed:
+                wait.require_loaded(self.environment, node)
+            for role in task.roles:
+                if settle := hooks.SETTLE.of(role.name):
                     settle(self.environment, node)
 
     def _keep_replaced(self, node: Node, folder: str, task: Task) -> None:

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, suppress
 from functools import partial
+from typing import Any
 
 from redis_ha import progress
 from redis_ha.cluster.changing.deadline import Deadline
@@ -12,7 +13,7 @@ from redis_ha.cluster.reading import patience, phases, query
 from redis_ha.cluster.reading.client import all_sentinels, connection
 from redis_ha.cluster.reading.sentinel import PING_S, sentinel_client
 from redis_ha.cluster.state import Snapshot
-from redis_ha.errors import CheckFailed, RedisHaError
+from redis_ha.errors import CheckFailed, NoAnswer, NotStarted, RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.places import CMD
@@ -194,13 +195,44 @@ def showing_loads(environment: Environment, nodes: Iterable[Node]) -> AbstractCo
 
     def read() -> Iterator[progress.Progress]:
         for node in redis_nodes:
-            place = node.name, node.address, environment.redis_port(node)
             with suppress(RedisHaError):
-                options = environment.client_options(REDIS)
-                with connection(*place, via=environment.connect, **options) as client:
-                    yield from phases.of_server(node.name, client.info())
+                yield from phases.of_server(node.name, _info(environment, node))
 
     return progress.showing(read)
+
+
+def require_loaded(environment: Environment, node: Node) -> None:
+    """Wait until a Redis that has just been started has loaded its data.
+
+    `systemctl start` does that itself, but supervisord reports success after one second.
+
+    Raises:
+        NotStarted: Redis has exited, for example at damaged data.
+    """
+    if node.is_machine:
+        return
+
+    def is_loading() -> bool | None:
+        """Return None if Redis runs, but does not answer."""
+        try:
+            return bool(_info(environment, node)["loading"])
+        except NoAnswer:
+            return None if node.units.is_active(REDIS) else False
+        except RedisHaError:  # later steps report why it refuses this tool
+            return False
+
+    answer = partial(poll, is_loading, accept=lambda state: state is not None, timeout_s=STUCK_S)
+    poll(answer, accept=lambda state: not state, timeout_s=math.inf)
+    if not node.units.is_active(REDIS):
+        raise NotStarted(node.why_down(REDIS))
+
+
+def _info(environment: Environment, node: Node) -> dict[str, Any]:
+    """Read INFO without the patience that other commands have with a silent server."""
+    place = node.name, node.address, environment.redis_port(node)
+    options = environment.client_options(REDIS)
+    with connection(*place, via=environment.connect, **options) as client:
+        return client.info()
 
 
 def snapshot_after_stall(environment: Environment) -> Snapshot:

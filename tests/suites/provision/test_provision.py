@@ -185,10 +185,14 @@ def test_redis_starts_although_setpriv_fails(environment: Environment) -> None:
     assert wait.wait_healthy(environment).master
 
 
-def damage_replica(environment: Environment, command: str) -> Node:
-    """Stop Redis on a replica, and run a command that damages its newest data file, `FILE`."""
+@contextmanager
+def damaged_replica(environment: Environment, command: str) -> Iterator[Node]:
+    """Stop Redis on a replica, and run a command that damages its newest data file, `FILE`.
+
+    If the test does not repair the file, the replica copies its data again for the next tests.
+    """
     node = environment.node(wait.wait_healthy(environment).replicas[0].name)
-    # Other suites may have left a long file. Redis would count as started while it loads that.
+    # Other suites may have left a long file, which would slow each start.
     with redis_client(environment, node) as client:
         data_files.write(client, node, data_files.REWRITE)
     folder = node.path("/var/lib/redis/appendonlydir")
@@ -197,11 +201,22 @@ def damage_replica(environment: Environment, command: str) -> Node:
     kind = "base.rdb" if "base" in command else "incr.aof"
     newest = f"$(ls -t '{folder}'/*.{kind} | head -n 1)"
     node.run("bash", "-c", command.replace("FILE", f'"{newest}"'), sudo=True)
-    return node
+    try:
+        yield node
+    finally:
+        if not node.units.is_active("redis"):
+            node.run("rm", "-rf", folder, sudo=True)
+            provision(environment)
 
 
-def restart(_: Environment, node: Node) -> None:
+def start(environment: Environment, node: Node) -> None:
+    node.units.start("redis")
+    wait.require_loaded(environment, node)
+
+
+def restart(environment: Environment, node: Node) -> None:
     node.units.restart("redis")
+    wait.require_loaded(environment, node)
 
 
 def provision_all(environment: Environment, _: Node) -> None:
@@ -248,43 +263,42 @@ WITH_UNIT = pytest.mark.only_on("docker", "vagrant", reason="local nodes have no
 def test_damaged_data_are_reported_with_the_error_of_redis_and_the_fix(
     environment: Environment, command: str, error: str, fix: str, tasks: tuple[Task, ...]
 ) -> None:
-    node = damage_replica(environment, command)
-    with pytest.raises(NotStarted, match=f"^{node.name}: redis is not running; "):
-        node.units.start("redis")
-    (message,) = wait_until(  # systemd tries a few times, and the log is written with a delay
-        lambda: [
-            *map(str, processes.diagnose_stops(environment, query.read_snapshot(environment)))
-        ],
-        accept=lambda reasons: len(reasons) == 1 and re.search(error, reasons[0]) is not None,
-        what="the reason in the log",
-        timeout_s=60,
-    )
-    for task in tasks:
-        with pytest.raises(RedisHaError, match=re.escape(message)):
-            task(environment, node)
-    fix_command = next(part for part in message.split("`")[1::2] if fix in part)
-    node.run("bash", "-c", f"yes | {fix_command}")
-    provision(environment)
-    assert wait.wait_healthy(environment).master != node.name
+    with damaged_replica(environment, command) as node:
+        with pytest.raises(NotStarted, match=f"^{node.name}: redis is not running; "):
+            start(environment, node)
+        (message,) = wait_until(  # systemd tries a few times, and the log is written with a delay
+            lambda: [
+                *map(str, processes.diagnose_stops(environment, query.read_snapshot(environment)))
+            ],
+            accept=lambda reasons: len(reasons) == 1 and re.search(error, reasons[0]) is not None,
+            what="the reason in the log",
+            timeout_s=60,
+        )
+        for task in tasks:
+            with pytest.raises(RedisHaError, match=re.escape(message)):
+                task(environment, node)
+        fix_command = next(part for part in message.split("`")[1::2] if fix in part)
+        node.run("bash", "-c", f"yes | {fix_command}")
+        provision(environment)
+        assert wait.wait_healthy(environment).master != node.name
 
 
 SLOW_COMMAND = r"*3\r\n$5\r\nDEBUG\r\n$5\r\nSLEEP\r\n$1\r\n3\r\n"
+LATE_DAMAGE = f"printf '{SLOW_COMMAND}GARBAGE\\r\\n' >>FILE"
 
 
 @pytest.mark.only_on("local", reason="systemd waits for the load, so the start itself fails")
 def test_redis_stays_stopped_after_damage_at_the_end_of_a_long_load(
     environment: Environment,
 ) -> None:
-    node = damage_replica(environment, f"printf '{SLOW_COMMAND}GARBAGE\\r\\n' >>FILE")
-    try:
+    with damaged_replica(environment, LATE_DAMAGE) as node:
         node.units.start("redis")
         wait_until(lambda: not node.units.pid("redis"), what="the end of Redis", timeout_s=60)
         assert not poll(lambda: node.units.pid("redis"), timeout_s=2)
         (reason,) = processes.diagnose_stops(environment, query.read_snapshot(environment))
         assert "Bad file format" in str(reason)
-    finally:
-        node.run("rm", "-r", node.path("/var/lib/redis/appendonlydir"))
-        provision(environment)
+        with pytest.raises(NotStarted, match=f"^{node.name}: redis is not running; .* Bad file"):
+            provision(environment)
 
 
 STOP_TIMEOUT_S = 3
