@@ -211,7 +211,7 @@ def test_proxy_that_may_not_subscribe_stays_visible_to_the_monitor(bare: BarePro
         wait_until(lambda: drain.listeners(master), what="the proxy listens", timeout_s=30)
 
 
-def test_reload_repeats_a_refused_subscription_at_once(bare: BareProxy) -> None:
+def test_reload_repeats_a_refused_subscription_at_once(bare: BareProxy, time_limit) -> None:
     with bare.admin("redis1") as master:
         master.call("ACL", "SETUSER", "default", "-subscribe")
         master.call("CLIENT", "KILL", "TYPE", "pubsub")
@@ -220,7 +220,7 @@ def test_reload_repeats_a_refused_subscription_at_once(bare: BareProxy) -> None:
         master.call("ACL", "SETUSER", "default", "+subscribe")
         bare.reload()
         wait_until(lambda: drain.listeners(master), what="the proxy listens", timeout_s=30)
-        assert now_s() - refused_s < notices.TIMEOUT_S / 2
+        time_limit(now_s() - refused_s, notices.TIMEOUT_S / 2)
 
 
 @pytest.mark.parametrize(
