@@ -73,7 +73,7 @@ def test_queue_runs_each_job_once_in_switchovers(site, nodes, url, request):
 
     with recipes.running(site, RECIPE["sh"].strip()) as worker:
         with recipes.repeating(dispatch):
-            recipes.switch_over_repeatedly(nodes)
+            recipes.switch_over_repeatedly(nodes, jobs)
         master = environment.node(wait.wait_healthy(environment).master)
         with redis_client(environment, master) as client:
             wait_until(lambda: not client.keys("*queues:*"), what="no job is left", timeout_s=120)

@@ -89,7 +89,7 @@ def test_switchovers_give_no_error_and_no_stale_post(nodes, url, request):
         pages.append("Hello world" in Visitor(url).load("?p=1"))
 
     with recipes.repeating(visit, visit, lambda: edits.append(publish(editor, post))):
-        recipes.switch_over_repeatedly(nodes)
+        recipes.switch_over_repeatedly(nodes, pages, edits)
     assert all(pages)
     assert min(len(pages), len(edits)) > recipes.SWITCHOVERS
     summary = f"WordPress: {len(pages)} pages and {len(edits)} edits during the switchovers"

@@ -4,7 +4,7 @@ import json
 import re
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sized
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
@@ -16,7 +16,7 @@ from redis_ha.errors import RedisHaError
 from redis_ha.optional.proxy.role import HANDLER
 from redis_ha.optional.typo3 import provision as typo3_provision
 from redis_ha.templates import PROJECT
-from redis_ha.wait import wait_until
+from redis_ha.wait import poll, wait_until
 from tests import servers
 from tests.bare_server import free_port
 from tests.php.servers import ADDRESS
@@ -130,6 +130,8 @@ def repeating(*actions: Callable[[], object]) -> Iterator[None]:
         future.result()
 
 
-def switch_over_repeatedly(nodes: LocalSet) -> None:
-    for _ in range(SWITCHOVERS):
+def switch_over_repeatedly(nodes: LocalSet, *results: Sized) -> None:
+    """Switch over no faster than the repeated actions add their results, on a slow machine too."""
+    for number in range(1, SWITCHOVERS + 1):
+        poll(lambda number=number: min(map(len, results)) > number, timeout_s=10)
         assert switchover.switch_over(nodes.environment).timing.by_handover
