@@ -18,6 +18,9 @@ spl_autoload_register(static fn (string $class) => require strtr($class, ['Redis
 require __DIR__ . '/typo3/MemoryRegistry.php';
 set_time_limit(0);
 
+/** The printed settings have this value, because the application's user may not read it. */
+const MIN_REPLICAS = 1;
+
 $client = new Client(new Settings(...$servers, persistent: true));
 $generations = new Generations(new MemoryRegistry());
 $cache = static fn (string $name = 'pages'): Entries
@@ -34,7 +37,7 @@ $visit = static function () use ($client, $cache): void {
 try {
     echo json_encode(match ($_GET['do']) {
         'visit' => $visit(),
-        'lock' => [($lease = new Lease($client, 3, 'name', 30, true))->take($client->deadline), $lease->release()],
+        'lock' => [($lease = new Lease($client, 3, 'name', 30, true, '', MIN_REPLICAS))->take($client->deadline), $lease->release()],
         'store' => array_map(static fn (string $name) => $cache()->set($name, 'text', [$name], 3600), $names()),
         'count' => count(array_filter($names(), $cache()->has(...))),
         'flush' => $cache()->flush(),
