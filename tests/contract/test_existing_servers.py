@@ -4,7 +4,6 @@ import os
 import pty
 import select
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
@@ -303,9 +302,12 @@ def test_passwords_come_from_a_private_file(servers: Servers, tmp_path: Path) ->
 def test_password_file_is_read_as_an_editor_saves_it(servers: Servers, tmp_path: Path) -> None:
     words = ("status", "--sentinels", servers.plain.sentinels, "--master", "mymaster")
     file = Path(password_file(tmp_path))
-    file.write_text(f"{PASSWORD} \r\n{SENTINEL_PASSWORD}\t", encoding="utf-16")
+    file.write_text(f"{PASSWORD}\r\n{SENTINEL_PASSWORD}", encoding="utf-16")
     result = run(*words, "--password-file", str(file))
     assert result.status == 0, result.err
+    file.write_text(f"{PASSWORD}\r\n{SENTINEL_PASSWORD}\t", encoding="utf-16")
+    result = run(*words, "--password-file", str(file))
+    assert (result.status, "line 2 begins or ends with a space" in result.error) == (2, True)
     file.write_text(PASSWORD, encoding="utf-8-sig")
     result = run(*words, "--password-file", str(file))
     assert result.error.endswith(f"asks for a password: put it on line 2 of {file}")
@@ -321,10 +323,15 @@ def test_without_a_password_the_error_names_the_ways(servers: Servers) -> None:
 
 def test_a_terminal_is_asked_for_the_password(servers: Servers) -> None:
     words = ("status", "--sentinels", servers.plain.sentinels, "--master", "mymaster")
-    process, terminal = pty.fork()
-    if not process:
-        variables = environment(REDIS_HA_SENTINEL_PASSWORD=SENTINEL_PASSWORD)
-        os.execve(sys.executable, [*COMMAND, *words], variables)
+    terminal, device = pty.openpty()
+    process = subprocess.Popen(
+        ("setsid", "--ctty", *COMMAND, *words),  # the prompt opens the controlling terminal
+        stdin=device,
+        stdout=device,
+        stderr=device,
+        env=environment(REDIS_HA_SENTINEL_PASSWORD=SENTINEL_PASSWORD),
+    )
+    os.close(device)
     output = b""
     while b"Password for default on" not in output:
         output += os.read(terminal, 1000)
@@ -332,7 +339,7 @@ def test_a_terminal_is_asked_for_the_password(servers: Servers) -> None:
     while b"healthy" not in output:
         output += os.read(terminal, 1000)
     os.close(terminal)
-    os.waitpid(process, 0)
+    process.wait()
     assert PASSWORD.encode() not in output
 
 
