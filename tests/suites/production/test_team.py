@@ -16,6 +16,7 @@ from itertools import count
 import pytest
 import yaml
 
+from redis_ha.roles.layout import DEFAULT_LAYOUT
 from tests.contract.inv import environment
 from tests.manual.reader import blocks
 from tests.suites.support.machines import NODE, Machines, machines
@@ -123,12 +124,14 @@ def refuse_change(team: Team, operator: Operator) -> None:
 
 def add_server(team: Team, operator: Operator, *, fails: bool = False) -> None:
     """The colleague's old inventory removes the server only with a confirmation."""
-    other, file = team.ben if operator is team.anna else team.anna, "/etc/redis/guard.conf"
+    other = team.ben if operator is team.anna else team.anna
+    file = f"{DEFAULT_LAYOUT.scripts}/data-disk.sh"  # `up` installs it as the new node starts
     operator.pull(team.inventory)
     renew(team, operator)  # the new node needs the key of the CA
     address = team.machines.addresses[team.spare.name]
     operator.pull(team.inventory, NODE.format(number=4, address=address))
     if fails:
+        team.servers[0].run("sed", "-i", "$a # outdated", file, sudo=True)
         team.servers[0].run("mount", "--bind", file, file, sudo=True)  # it cannot be replaced
     status = operator("up").status
     team.servers[0].run("umount", file, sudo=True, check=fails)
