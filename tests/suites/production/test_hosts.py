@@ -107,6 +107,7 @@ def test_redis_waits_for_its_disk_however_late(inv: Inv) -> None:
     check_late_disk(inv)
 
 
+@pytest.mark.timeout(900)  # two runs of `up`, and two waits that report why they give up
 def test_firewall_admits_a_second_address(inv: Inv, machines: Machines) -> None:
     own, peer = (ip_address(machines.addresses[name]) for name in ("server3", "server1"))
 
