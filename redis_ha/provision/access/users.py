@@ -29,6 +29,7 @@ from redis_ha.cluster.reading.client import (
     sentinel_connection,
     server_connection,
 )
+from redis_ha.cluster.reading.redis_replies import memory_error
 from redis_ha.cluster.reading.sentinel import sentinel_client
 from redis_ha.cluster.state import UNREACHABLE, Snapshot
 from redis_ha.concurrency import for_each
@@ -389,9 +390,11 @@ def _change_logins(run: ScriptRun, snapshot: Snapshot, planned: Environment) -> 
     )
     if snapshot.master:
         renew_links(environment, environment.nodes[snapshot.master], replica)
+    is_full = any(memory_error(master.info) for master in snapshot.masters)
     for sentinel in snapshot.sentinels:
         if sentinel.users:
-            _set_sentinel_login(planned, environment.nodes[sentinel.node], sentinel.port)
+            node = environment.nodes[sentinel.node]
+            _set_sentinel_login(planned, node, sentinel.port, is_full=is_full)
 
 
 def _change_guards(run: ScriptRun, nodes: Iterable[Node], master: str) -> None:
@@ -458,12 +461,19 @@ def _online_replicas(info: Mapping[str, object]) -> int:
     return sum(isinstance(entry, dict) and entry["state"] == "online" for entry in entries)
 
 
-def _set_sentinel_login(planned: Environment, node: Node, port: int) -> None:
-    """Change the logins of a Sentinel, which then reconnects by itself."""
+def _set_sentinel_login(planned: Environment, node: Node, port: int, *, is_full: bool) -> None:
+    """Change the logins of a Sentinel, which then reconnects by itself.
+
+    Args:
+        is_full: the master is at `maxmemory`. Redis 8.8 then refuses the Sentinel's `SUBSCRIBE`,
+            so the Sentinel calls it `disconnected` until it has room again.
+    """
     accounts, master = planned.accounts, planned.topology.sentinel.master_name
     own, peer = accounts.of(REDIS, users.SENTINEL), accounts.of(SENTINEL, users.PEER)
     login = (("sentinel-user", peer.user), ("sentinel-pass", peer.password))
     down = {*_unreachable(planned, node, port)}
+    if is_full:
+        down.add(master)
     with sentinel_connection(planned, node, port) as client:
         # Set both in one command: the new user would not work with the old password.
         send(client, "SENTINEL", "SET", master, "auth-user", own.user, "auth-pass", own.password)

@@ -7,6 +7,7 @@ its nodes in `reports/soak`. The comparison with Sentinel alone has the cases th
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from functools import partial
 from signal import SIGCONT, SIGSTOP
 
@@ -134,6 +135,18 @@ def test_full_set_switches_over(case: Case) -> None:
     assert case.nodes.master() != case.master
     make_room(case)
     case.assert_nothing_lost(may_alarm=False)
+
+
+def test_full_set_changes_its_users_and_gets_more_memory() -> None:
+    """The users change first, while Redis 8.8 still refuses the Sentinels' `SUBSCRIBE`."""
+    with started(SETUP, variables=provided(NEWEST_REDIS)) as nodes:
+        case = healthy(Writer(nodes))
+        fill(case)
+        nodes.setup = replace(SETUP, users=False, maxmemory_mb=64)
+        succeeded(nodes.run("up", "--yes"))
+        succeeded(nodes.run("status"))
+        assert nodes.ask(case.master, "ACL", "USERS") == ["default"]
+        case.assert_nothing_lost(may_alarm=False)
 
 
 @pytest.mark.parametrize("interruption", ["guard", pytest.param("connection", marks=night)])
