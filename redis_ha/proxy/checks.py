@@ -233,7 +233,9 @@ class RedisCheck(Check):
         return "is a writable master" if is_writable else "is not a writable master"
 
     def _fail(self, error: OSError, *, is_reachable: bool) -> None:
-        if isinstance(error, ConnectionRefusedError) and not self._links:
+        # A server that turns TLS on or off also closes its port for a moment.
+        may_be_running = self._links or self._config.may_be_plain
+        if isinstance(error, ConnectionRefusedError) and not may_be_running:
             self.reading = None
         super()._fail(error, is_reachable=is_reachable)
 

@@ -194,8 +194,8 @@ class Client:
     def _forward(self) -> None:
         conversation, master, upstream = self._conversation, self._master, self._upstream
         if not (master and upstream and upstream.is_established):
-            if master and upstream and not upstream.is_connected:
-                self._limit_connect(upstream)
+            if master and upstream:
+                self._limit_connect(master, upstream)
             return
         if self in master.connecting:
             master.connecting.remove(self)
@@ -209,8 +209,10 @@ class Client:
             if data := conversation.take_requests(highest_effect, is_reading):
                 upstream.send(data)
 
-    def _limit_connect(self, upstream: ServerChannel) -> None:
-        if self._loop.now_s - upstream.opened_s > CONNECT_S:
+    def _limit_connect(self, master: Master, upstream: ServerChannel) -> None:
+        is_late = not upstream.is_connected and self._loop.now_s - upstream.opened_s > CONNECT_S
+        # A server that has just turned TLS off never answers the handshake.
+        if is_late or self._ca != master.check.ca:
             self._detach()
 
     def _regulate(self) -> None:
