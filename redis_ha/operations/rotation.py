@@ -29,7 +29,7 @@ import redis
 from redis_ha import roles, secrets, state
 from redis_ha.cluster.changing import hung, wait
 from redis_ha.cluster.changing.disconnect import close_connections
-from redis_ha.cluster.judging.health import silent_servers
+from redis_ha.cluster.judging.health import silent_servers, sole_refusals
 from redis_ha.cluster.reading import certificates, query
 from redis_ha.cluster.reading.acl import client_fields, log_entries
 from redis_ha.cluster.reading.client import (
@@ -304,11 +304,13 @@ def _require_servers(environment: Environment) -> None:
     """Check that every server answers: one that returns later would have only old passwords.
 
     Raises:
-        NotApplicable: one does not.
+        NotApplicable: one does not, or refuses commands.
     """
     snapshot = wait.snapshot_after_stall(environment)
     if expired := certificates.expired(snapshot):
         raise NotApplicable(*expired)
+    if refusals := sole_refusals(snapshot):
+        raise NotApplicable("passwords cannot be rotated yet", *refusals)
     if silent := silent_servers(snapshot):
         hung.require_none(environment)
         fix = f"`{CMD} status` says why, and `{CMD} up` starts a stopped server"

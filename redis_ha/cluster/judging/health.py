@@ -394,6 +394,11 @@ def silent_servers(snapshot: Snapshot) -> list[str]:
     return [*(state.name for state in snapshot.nodes if state.has_error), *sentinels]
 
 
+def sole_refusals(snapshot: Snapshot) -> list[Diagnosis]:
+    """Return why servers refuse commands although all answer. A silent one may be the cause."""
+    return [] if snapshot.silent else [state.refusal for state in snapshot.nodes if state.refusal]
+
+
 def needs_intervention(snapshot: Snapshot) -> bool:
     """Return True if there is a problem that will not clear by itself."""
     return any(node.stays_refused for node in snapshot.nodes) or any(

@@ -22,7 +22,7 @@ from redis_ha.cluster.changing import gate, persist, wait
 from redis_ha.cluster.changing.disconnect import close_connections
 from redis_ha.cluster.changing.gate import Stop
 from redis_ha.cluster.changing.intents import Intent
-from redis_ha.cluster.judging.health import silent_servers
+from redis_ha.cluster.judging.health import silent_servers, sole_refusals
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import Server, is_client, redis_client, send, server_connection
 from redis_ha.cluster.reading.config_file import TLS_DEFAULTS
@@ -209,10 +209,12 @@ def _require_all(environment: Environment, snapshot: Snapshot) -> None:
     """Check that every server responds: one that comes back later could not replicate.
 
     Raises:
-        NotApplicable: a server does not respond.
+        NotApplicable: a server does not respond, or refuses commands.
     """
+    direction = "on" if environment.topology.table(Access).tls else "off"
+    if refusals := sole_refusals(snapshot):
+        raise NotApplicable(f"TLS cannot be turned {direction} yet", *refusals)
     if silent := silent_servers(snapshot):
-        direction = "on" if environment.topology.table(Access).tls else "off"
         raise NotApplicable(f"{', '.join(silent)} must answer before TLS is turned {direction}")
 
 

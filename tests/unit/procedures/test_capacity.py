@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 
 from redis_ha.errors import NotApplicable
-from redis_ha.operations import lifecycle
+from redis_ha.inventory.access import Access
+from redis_ha.operations import lifecycle, rotation
 from redis_ha.provision import capacity
 from redis_ha.provision.scripts import ScriptRun
 from redis_ha.roles.redis import Redis
@@ -66,6 +67,15 @@ def test_stopped_set_stays_stopped_after_a_refusal(fake, report, settings, reaso
     with pytest.raises(NotApplicable, match=reason):
         fake.provision()
     assert running(fake) == []
+
+
+def test_full_set_names_its_memory_when_it_refuses_a_rotation_or_tls(fake, report):
+    report(maxmemory=9 * MIB, used_memory=10 * MIB)
+    with pytest.raises(NotApplicable, match="rotated yet; redis1 rejects writes that need memory"):
+        rotation.rotate(fake.environment, "app", fake.on_step, fake.log)
+    fake.change(Access(tls=True))
+    with pytest.raises(NotApplicable, match="on yet; redis1 rejects writes that need memory"):
+        fake.provision()
 
 
 def test_stopped_set_gets_settings_that_fit(fake):
