@@ -199,8 +199,7 @@ class Client:
             return
         if self in master.connecting:
             master.connecting.remove(self)
-            if self._needs_replay and (replay := conversation.replay()):
-                upstream.send(replay)
+            self._prepare(upstream)
         self._is_linked = not conversation.is_replaying
         if self._is_linked and conversation.unsent and len(upstream.backlog) < BUFFER_LIMIT:
             may_finish = self._must_finish and master.notices.step and master.ended_s is None
@@ -208,6 +207,14 @@ class Client:
             is_reading = len(self._downstream.backlog) < BUFFER_LIMIT
             if data := conversation.take_requests(highest_effect, is_reading):
                 upstream.send(data)
+
+    def _prepare(self, upstream: ServerChannel) -> None:
+        """Send what has to succeed on a new connection before the client's requests follow."""
+        if self._needs_replay and (replay := self._conversation.replay()):
+            upstream.send(replay)
+        elif self._router.config.may_be_plain:
+            # A server that has just turned TLS on closes it, and a write could not be repeated.
+            upstream.send(self._conversation.probe())
 
     def _limit_connect(self, master: Master, upstream: ServerChannel) -> None:
         is_late = not upstream.is_connected and self._loop.now_s - upstream.opened_s > CONNECT_S

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections import deque
 
+from redis_ha.guard.stream import encode
+
 from . import commands
 from .carryover import Carryover
 from .commands import READ, WRITE
@@ -165,7 +167,15 @@ class Conversation:
 
     def replay(self) -> bytes:
         """Return the commands that restore the session. Their replies do not reach the client."""
-        request, self._replay_errors = self.session.move()
+        return self._send_first(*self.session.move())
+
+    def probe(self) -> bytes:
+        """Return a command that tests a new connection without a login, in place of a replay."""
+        return self._send_first(Request(encode([b"RESET"]), READ), errors=0)
+
+    def _send_first(self, request: Request, errors: int) -> bytes:
+        """Let the client's requests wait until this one has its replies, with so many errors."""
+        self._replay_errors = errors
         if request.count:
             self.pending.append(request)
             self.is_replaying = True

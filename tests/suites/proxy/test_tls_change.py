@@ -47,15 +47,17 @@ def test_a_worker_stays_connected_while_the_port_is_closed(bare: BareProxy) -> N
     assert worker.read().endswith(b"job\r\n")
 
 
-def test_a_client_that_arrives_as_tls_is_turned_off_is_served(bare: BareProxy) -> None:
-    """A plain port never answers a TLS handshake."""
+@pytest.mark.parametrize(("before", "after"), [(PLAIN, TLS), (TLS, PLAIN)], ids=["on", "off"])
+def test_a_client_that_arrives_during_the_change_is_served(bare: BareProxy, before, after) -> None:
+    """The proxy tries the old protocol. TLS closes a plain connection; a plain port is silent."""
     with bare.admin("redis1") as master:
-        master.call("CONFIG", "SET", *TLS)
+        master.call("CONFIG", "SET", *before)
         bare.raw()
         with bare.frozen("proxy"):
-            master.call("CONFIG", "SET", *PLAIN)
+            master.call("CONFIG", "SET", *after)
             client = bare.enter_context(closing(RawClient((bare.node.address, REDIS_PORT))))
-    assert client.call(f"AUTH {bare.password}") == b"+OK\r\n"
+            client.send(f"AUTH {bare.password}", "INCR n")
+    assert (client.read(), client.read()) == (b"+OK\r\n", b":1\r\n")
 
 
 def test_a_crashed_master_is_still_replaced(bare: BareProxy) -> None:
