@@ -13,6 +13,7 @@ from redis_ha.guard.stream import Refused, encode
 from redis_ha.guard.survey import parse_info
 
 from .choice import Candidate, Vote
+from .commands import IS_FULL
 from .config import Config, Server
 from .link import Link, Replies
 from .loop import Loop
@@ -22,7 +23,6 @@ RETRY_S = 0.4
 """After this silence, a second connection asks too. TCP retransmits too slowly after an outage."""
 HURRIED_RETRY_S = 0.05
 """A promotion closes the connection, but during a rewrite Redis 7.0 leaves its socket open."""
-IS_FULL = "ERR max number of clients"
 
 
 class Position(NamedTuple):

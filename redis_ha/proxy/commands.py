@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from redis_ha.guard.stream import encode
+
 NOTHING, READ, SLOW_READ, LOCAL, WRITE = range(5)
 """The effects of commands, in ascending order. A read may be sent again. A slow read may have made
 the master hang. A local command acts on the server but not on its data: it needs no confirmation,
 and must not run twice."""
+RESET, RESET_REPLY = encode(["RESET"]), b"+RESET\r\n"
+IS_FULL = "ERR max number of clients"
 
 
 def _names(text: str) -> frozenset[bytes]:

@@ -5,11 +5,9 @@ from __future__ import annotations
 import re
 from collections import deque
 
-from redis_ha.guard.stream import encode
-
 from . import commands
 from .carryover import Carryover
-from .commands import READ, WRITE
+from .commands import IS_FULL, READ, RESET, WRITE
 from .replies import ReplyScanner
 from .requests import COPY_LIMIT, Request, RequestParser
 from .session import NULLS, Session, WrongResult
@@ -171,7 +169,7 @@ class Conversation:
 
     def probe(self) -> bytes:
         """Return a command that tests a new connection without a login, in place of a replay."""
-        return self._send_first(Request(encode([b"RESET"]), READ), errors=0)
+        return self._send_first(Request(RESET, READ), errors=0)
 
     def _send_first(self, request: Request, errors: int) -> bytes:
         """Let the client's requests wait until this one has its replies, with so many errors."""
@@ -227,7 +225,7 @@ class Conversation:
         if errors:
             request.errors += errors
         if self.is_replaying:
-            self._check_replay(request)
+            self._check_replay(request, part)
             return b"", False
         is_write = request.effect == WRITE
         if request.name or session.transaction:
@@ -266,13 +264,22 @@ class Conversation:
             self.session.is_pinned = True
             self.end()
 
-    def _check_replay(self, request: Request) -> None:
+    def _check_replay(self, request: Request, reply: bytes) -> None:
         if request.answered == request.count:
             self.pending.clear()
             self.is_replaying = False
-            if request.errors != self._replay_errors:
+            if request.data == RESET:
+                self._check_probe(reply)
+            elif request.errors != self._replay_errors:
                 self.session.is_pinned = True
                 self.end("the master has refused its login or its state")
+
+    def _check_probe(self, reply: bytes) -> None:
+        """Pass on the error at `maxclients`. Any other shows that the connection works."""
+        if reply.startswith(f"-{IS_FULL}".encode()):
+            self.session.is_pinned = True
+            self.end("the master has closed it")
+            self.farewell = reply
 
     def _is_refusal(self, request: Request, reply: bytes) -> bool:
         """Return True if a reply proves that no pending request has run, and they can move."""

@@ -7,11 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from redis_ha.guard import drain
-from redis_ha.guard.stream import encode
 
 from .barrier import STALLED_S, Barrier, Statistics
 from .checks import Position, Reading, RedisCheck
-from .commands import LOCAL, NOTHING, WRITE
+from .commands import LOCAL, NOTHING, RESET, RESET_REPLY, WRITE
 from .config import Config
 from .loop import Loop, ServerChannel, ignore
 from .notices import Notices
@@ -23,7 +22,6 @@ POOL_SIZE, POOL_S = 64, 2.0
 """So many idle connections wait so long for the next client."""
 LINGER_S = 0.25
 """The time for the last replies of a former master, and for their confirmation."""
-RESET, RESET_REPLY = encode(["RESET"]), b"+RESET\r\n"
 
 
 class Pool:

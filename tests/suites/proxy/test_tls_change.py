@@ -21,7 +21,13 @@ REFUSAL = "Redis on redis1 fails: Connection refused"
 
 
 @pytest.fixture
-def bare(tmp_path: Path) -> Iterator[BareProxy]:
+def settings() -> str:
+    """Return further settings of the master."""
+    return ""
+
+
+@pytest.fixture
+def bare(tmp_path: Path, settings: str) -> Iterator[BareProxy]:
     """Return a proxy that expects a change, before a plain master that has its certificate."""
     server, ca, pair = SERVERS[-1], tmp_path / "ca.pem", tmp_path / "pair.pem"
     server.provide()  # the bundled one has no TLS
@@ -29,7 +35,8 @@ def bare(tmp_path: Path) -> Iterator[BareProxy]:
         store, master = Store(tmp_path, "change"), bare.environment.node("redis1")
         ca.write_text(store.complete([master]))
         pair.write_text(store.text_for(master))
-        bare.start(redis1=f"tls-cert-file {pair}\ntls-key-file {pair}\ntls-auth-clients no")
+        certificate = f"tls-cert-file {pair}\ntls-key-file {pair}\ntls-auth-clients no"
+        bare.start(redis1=f"{certificate}\n{settings}")
         bare.reload(ca=str(ca), may_be_plain=True)
         yield bare
 
@@ -58,6 +65,18 @@ def test_a_client_that_arrives_during_the_change_is_served(bare: BareProxy, befo
             client = bare.enter_context(closing(RawClient((bare.node.address, REDIS_PORT))))
             client.send(f"AUTH {bare.password}", "INCR n")
     assert (client.read(), client.read()) == (b"+OK\r\n", b":1\r\n")
+
+
+def test_a_client_gets_the_error_of_a_master_at_maxclients(bare: BareProxy) -> None:
+    with bare.admin("redis1") as master:
+        master.call("CONFIG", "SET", "maxclients", 1)
+        client = bare.enter_context(closing(RawClient((bare.node.address, REDIS_PORT))))
+        assert client.call(f"AUTH {bare.password}") == b"-ERR max number of clients reached\r\n"
+
+
+@pytest.mark.parametrize("settings", ['rename-command RESET ""'])
+def test_a_master_without_reset_serves_new_clients(bare: BareProxy) -> None:
+    assert bare.raw().call("INCR n") == b":1\r\n"
 
 
 def test_a_crashed_master_is_still_replaced(bare: BareProxy) -> None:
