@@ -171,6 +171,7 @@ def record_switchovers() -> Iterator[list[Switchover]]:
         _RECORDED.reset(token)
 
 
+@patience.patient()
 def switch_over(
     environment: Environment,
     to: str | None = None,
@@ -335,7 +336,7 @@ def _switch_once(
     if first is None:
         raise CheckFailed(NONE_AGREES)
     with (
-        patience.suspended(),  # a late request would outlast the pause of writes
+        ExitStack() as stack,
         environment.journal.during("switchover", old.name, new.name),
         _connected(environment, old) as old_client,
         _connected(environment, new) as new_client,
@@ -343,6 +344,8 @@ def _switch_once(
     ):
         # This has no effect, but its call count lets `monitor` tell a switchover from a failover.
         send(new_client, "CLIENT", "UNPAUSE")
+        send(old_client, "PING")  # log in now: on a slow disk, that takes several syncs
+        stack.enter_context(patience.suspended())  # a late request would outlast the pause
         poll(
             lambda: _is_just_before_next_info(leader, new),
             timeout_s=MOMENT_WITHIN_S,
@@ -353,9 +356,7 @@ def _switch_once(
             request_s = now_s()
             ask_sentinel(environment, before)
             _wait_for_promotion(new_client, new.name)
-            was_asked_early = (
-                leader.last_info_ms(new.address, new.port) < (now_s() - request_s) * 1000
-            )
+            was_asked_early = _has_read_role_since(leader, new, request_s)
             _replicate_from(environment, before, new)
         _wait_for_replicas(new_client, environment.topology.redis.min_replicas_to_write)
         paused_s = now_s() - start_s
@@ -369,6 +370,12 @@ def _is_just_before_next_info(leader: SentinelClient, new: RedisState) -> bool:
     age_ms = leader.last_info_ms(new.address, new.port)
     commands_ms = 2 * (now_s() - start_s) * 1000  # CLIENT PAUSE and SENTINEL FAILOVER come first
     return MOMENT_MS[0] <= age_ms + commands_ms < MOMENT_MS[1]
+
+
+def _has_read_role_since(leader: SentinelClient, new: RedisState, since_s: float) -> bool:
+    with suppress(Unreachable):  # after a slow promotion, it may list it as the master already
+        return leader.last_info_ms(new.address, new.port) < (now_s() - since_s) * 1000
+    return False
 
 
 def _wait_announced(environment: Environment, before: Snapshot, new: RedisState) -> float | None:
@@ -418,6 +425,8 @@ def _wait_for_promotion(client: redis.Redis, name: str) -> None:
             return str(send(client, "ROLE")[0])
         except redis.ConnectionError:  # Sentinel closes all connections of a node it promotes
             return "cut off"
+        except redis.TimeoutError:  # and makes it save its configuration
+            return "busy"
 
     wait_until(
         read_role,

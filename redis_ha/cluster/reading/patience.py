@@ -40,7 +40,7 @@ class Silence:
     def keeps_waiting(self) -> bool:
         """Record a timeout, and return True if the server may still reply."""
         with self._lock:
-            if self.is_overdue or not self._may_run():
+            if self.is_overdue or _is_suspended() or not self._may_run():
                 return False
             if self._since_s is None:
                 self._since_s, self.has_stalled = now_s(), True
@@ -100,15 +100,18 @@ def patient(*, is_on: bool = True) -> Iterator[None]:
 
 
 def suspended() -> AbstractContextManager[None]:
-    """Keep the short timeouts within a block, such as one that pauses writes."""
+    """Keep the short timeouts within a block, also on the connections that are open already."""
     return patient(is_on=False)
+
+
+def _is_suspended() -> bool:
+    blocks = [*_blocks.values()]
+    return bool(blocks) and not blocks[-1]
 
 
 def silence_of(name: str, node: Node, port: int) -> Silence | None:
     """Return the record for a server; None unless the command is patient."""
-    blocks = [*_blocks.values()]
-    is_innermost_patient = blocks[-1] if blocks else False
-    if not is_innermost_patient:
+    if not _blocks or _is_suspended():
         return None
     return _silences.setdefault((node.address, port), Silence(name, node, port))
 

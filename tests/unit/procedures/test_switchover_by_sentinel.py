@@ -8,8 +8,7 @@ import redis
 from redis_ha.cluster.changing import switchover
 from redis_ha.cluster.reading import query
 from redis_ha.cluster.reading.client import OWN_NAME
-from redis_ha.cluster.reading.patience import patient
-from redis_ha.errors import CheckFailed
+from redis_ha.errors import CheckFailed, NoAnswer
 from tests.unit.procedures.fake.world import Refused
 
 
@@ -107,13 +106,39 @@ def test_last_steps_are_repeated_after_a_closed_connection(plain, command):
     assert (remaining, plain.master.machine.name, plain.problems()) == ([0], "redis2", [])
 
 
+@pytest.mark.parametrize("logins", range(1, 7))
+def test_slow_login_to_the_next_master_is_waited_for(plain, logins):
+    """A replica syncs each write, so on a slow disk it takes over a second to accept a client."""
+    new, remaining = plain.redis("redis2"), [logins]
+    before, accept = query.read_snapshot(plain.environment), new.open
+
+    def accept_slowly(address):
+        remaining[0] -= 1
+        if not remaining[0]:
+            new.stall(1.5)
+        return accept(address)
+
+    new.open = accept_slowly
+    switchover.switch_over(plain.environment, "redis2", snapshot=before)
+    assert remaining[0] <= 0
+    assert (plain.master, new.settings["replica-priority"]) == (new, "100")
+
+
+def test_silent_replica_is_not_waited_for_while_writes_are_paused(plain):
+    plain.after("redis1 redis CLIENT PAUSE", plain.redis("redis2").stall, 6)
+    with pytest.raises(NoAnswer):
+        switchover.switch_over(plain.environment)
+    assert (plain.master.machine.name, plain.master.paused_until_s) == ("redis1", 0)
+    assert plain.redis("redis2").settings["replica-priority"] == "100"
+
+
 def stall_new_master(fake):
     fake.world.actions["redis1 redis CLIENT UNPAUSE"] = lambda: fake.redis("redis2").stall(20)
 
 
 def test_switchover_fails_if_a_failover_brings_the_old_master_back(plain):
     stall_new_master(plain)
-    with patient(), pytest.raises(CheckFailed, match=r"redis2 became master, .* with redis1"):
+    with pytest.raises(CheckFailed, match=r"redis2 became master, .* with redis1"):
         switchover.switch_over(plain.environment)
 
 
