@@ -413,8 +413,9 @@ def _writes_paused(old_client: redis.Redis, new_client: redis.Redis, name: str) 
         _pause_writes(old_client, PAUSE_S)
         yield
     finally:
-        for _ in range(2):  # Sentinel may have closed the connection; the client opens a new one
-            with suppress(redis.ConnectionError):
+        # Sentinel may have closed the connection, or be making the server save its configuration.
+        for _ in range(2):
+            with suppress(redis.ConnectionError, redis.TimeoutError):
                 send(old_client, "CLIENT", "UNPAUSE")
                 break
 

@@ -12,12 +12,14 @@ import pytest
 
 from redis_ha import proc
 from redis_ha.cluster.changing import data_files, switchover, wait
+from redis_ha.cluster.changing.switchover import Switchover
 from redis_ha.cluster.reading.client import redis_client
 from redis_ha.concurrency import for_each
 from redis_ha.errors import RedisHaError
 from redis_ha.nodes import Node
 from redis_ha.nodes.environment import Environment
 from redis_ha.provision.files import DATA
+from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s
 from tests.suites.conftest import SUMMARY
 from tests.suites.support import FILES
@@ -26,6 +28,7 @@ from tests.suites.support.local_set import LocalSet, started
 pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
 
 NETWORK = 164
+EVERYSEC = '[redis]\nappendfsync = "everysec"\n'
 PAUSE_S = 0.5
 """A longer time between two writes counts as a pause."""
 UNREPORTED_S = 1.5
@@ -39,12 +42,13 @@ def flag(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def nodes(flag: Path) -> Iterator[LocalSet]:
+def nodes(flag: Path, request: pytest.FixtureRequest) -> Iterator[LocalSet]:
+    tables = getattr(request, "param", "")
     library = str(flag.with_name("slow-sync.so"))
     options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{flag}"', "-DDELAY_US=400000")
     proc.run("cc", *options, "-o", library, str(FILES / "slow-sync.c"))
     inventory = flag.with_name("switchover-disks.toml")
-    with started(inventory, NETWORK, variables={"LD_PRELOAD": library}) as local_set:
+    with started(inventory, NETWORK, tables, variables={"LD_PRELOAD": library}) as local_set:
         yield local_set
 
 
@@ -81,9 +85,8 @@ def pauses_s(environment: Environment, done: Event) -> list[float]:
     return [round(gap_s, 2) for gap_s in gaps_s if gap_s > PAUSE_S]
 
 
-def test_reported_pause_is_what_a_writer_sees(
-    nodes: LocalSet, flag: Path, pytestconfig: pytest.Config, time_limit
-) -> None:
+def switch_on_slow_disks(nodes: LocalSet, flag: Path) -> tuple[Switchover, list[float]]:
+    """Return a switchover under a writer, and the pauses that the writer has seen."""
     wait.wait_settled(nodes.environment)
     flag.touch()
     with ThreadPoolExecutor() as pool:
@@ -93,7 +96,22 @@ def test_reported_pause_is_what_a_writer_sees(
         finally:
             done.set()
             flag.unlink()
-    line = f"{result}; the writer waited {writer.result()} s"
-    pytestconfig.stash.setdefault(SUMMARY, []).append(line)
+    return result, writer.result()
+
+
+def test_replicas_that_sync_each_write_are_waited_for(nodes: LocalSet, flag: Path) -> None:
+    result, _ = switch_on_slow_disks(nodes, flag)
+    snapshot = wait.wait_healthy(nodes.environment)
+    assert snapshot.master == result.new_master != result.old_master
+    assert {node.running_priority for node in snapshot.nodes} == {CANDIDATE}
+
+
+@pytest.mark.parametrize("nodes", [EVERYSEC], indirect=True, ids=["everysec"])
+def test_reported_pause_is_what_a_writer_sees(
+    nodes: LocalSet, flag: Path, pytestconfig: pytest.Config, time_limit
+) -> None:
+    """A master that syncs each write would make each of them look like a pause."""
+    result, pauses = switch_on_slow_disks(nodes, flag)
+    pytestconfig.stash.setdefault(SUMMARY, []).append(f"{result}; the writer waited {pauses} s")
     assert result.timing.declined
-    time_limit(sum(writer.result()), result.timing.held_s + UNREPORTED_S)
+    time_limit(sum(pauses), result.timing.held_s + UNREPORTED_S)

@@ -132,6 +132,12 @@ def test_silent_replica_is_not_waited_for_while_writes_are_paused(plain):
     assert plain.redis("redis2").settings["replica-priority"] == "100"
 
 
+def test_old_master_may_be_slow_to_end_the_pause(plain):
+    plain.after("redis3 redis REPLICAOF 192.0.2.12 6379", plain.master.stall, 1.5)
+    assert switchover.switch_over(plain.environment).new_master == "redis2"
+    assert (plain.world.actions, plain.problems()) == ({}, [])
+
+
 def stall_new_master(fake):
     fake.world.actions["redis1 redis CLIENT UNPAUSE"] = lambda: fake.redis("redis2").stall(20)
 
