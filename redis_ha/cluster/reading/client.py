@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, TypeVar, cast
+from weakref import WeakKeyDictionary
 
 import redis
 from redis.backoff import NoBackoff
@@ -234,12 +235,19 @@ class RememberingClient(redis.Redis):
 
     last_command = ""
     """Empty before the first command and for a pipeline, whose errors include the command."""
+    server = ""
+    """The name of its server in messages, if `connection` has opened it."""
 
     def execute_command(self, *args: Any, **options: Any) -> Any:
         """Send a command."""
         self.last_command = _command_name(args)
         with debug.timed(_endpoint(self), self.last_command) if debug.is_on() else nullcontext():
-            return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
+            try:
+                return super().execute_command(*args, **options)  # type: ignore[no-untyped-call]
+            except redis.RedisError as error:
+                if self.server:
+                    _senders[error] = self
+                raise
 
     def pipeline(self, transaction: bool = True, shard_hint: Any = None) -> Pipeline:
         """Return a new pipeline."""
@@ -250,6 +258,10 @@ class RememberingClient(redis.Redis):
         """Return the error with which its server closes new connections, None without one."""
         options = self.connection_pool.connection_kwargs
         return connect_error(options["host"], options["port"])
+
+
+_senders: WeakKeyDictionary[redis.RedisError, RememberingClient] = WeakKeyDictionary()
+"""The client that got an error. With several open connections, the innermost one converts it."""
 
 
 class ServerConnection(redis.Connection):
@@ -549,12 +561,14 @@ def connection(
         WrongPassword: it rejects the password.
     """
     client = (via or connect)(address, port, password, **options)
+    client.server = with_address(server, address, port)
     try:
         yield client
     except redis.RedisError as error:
         if (silence := options.get("silence")) and _was_closed(error):
             silence.interruptions += 1
-        raise _converted(error, client, with_address(server, address, port)) from error
+        sender = _senders.get(error, client)
+        raise _converted(error, sender, sender.server) from error
     finally:
         client.close()
 

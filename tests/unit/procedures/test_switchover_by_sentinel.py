@@ -126,7 +126,7 @@ def test_slow_login_to_the_next_master_is_waited_for(plain, logins):
 
 def test_silent_replica_is_not_waited_for_while_writes_are_paused(plain):
     plain.after("redis1 redis CLIENT PAUSE", plain.redis("redis2").stall, 6)
-    with pytest.raises(NoAnswer):
+    with pytest.raises(NoAnswer, match=r"^redis2 .* does not answer"):
         switchover.switch_over(plain.environment)
     assert (plain.master.machine.name, plain.master.paused_until_s) == ("redis1", 0)
     assert plain.redis("redis2").settings["replica-priority"] == "100"
