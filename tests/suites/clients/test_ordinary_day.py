@@ -11,15 +11,15 @@ from functools import partial
 
 import pytest
 
-from redis_ha import proc
 from redis_ha.cluster.changing import wait
 from redis_ha.wait import now_s, pause_until
 from tests import servers
 from tests.suites.conftest import SUMMARY
-from tests.suites.support import FILES, applications, ordinary_day
+from tests.suites.support import applications, ordinary_day
 from tests.suites.support.everyday_clients import Application, Harm, timing_stalls
 from tests.suites.support.local_set import started
 from tests.suites.support.ordinary_day import DIRECT, PROXY, ROUTES, SINGLE, Day, Harms
+from tests.suites.support.slow_disks import slow_sync_library
 
 FIRST_NETWORK = 110
 CONNECTIONS = 5000
@@ -58,11 +58,9 @@ pytestmark = pytest.mark.timeout(900)
 @pytest.fixture(scope="module", params=["plain", pytest.param("tls", marks=pytest.mark.night)])
 def day(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Day]:
     folder, server = tmp_path_factory.mktemp("day"), servers.SERVERS[-1]
-    flag, library = folder / "slow", folder / "slow-sync.so"
-    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{flag}"', "-o", str(library))
-    proc.run("cc", *options, str(FILES / "slow-sync.c"))
+    flag = folder / "slow"
     server.provide()  # the bundled one has no TLS
-    variables = {**server.variables, "LD_PRELOAD": str(library)}
+    variables = {**server.variables, "LD_PRELOAD": slow_sync_library(folder, flag, 1.5)}
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     inventory = folder / f"ordinary-day-{request.param}.toml"

@@ -8,19 +8,17 @@ from signal import SIGCONT, SIGSTOP
 
 import pytest
 
-from redis_ha import proc
 from redis_ha.wait import now_s, pause_until, wait_until
 from tests.servers import SERVERS
 from tests.soak.disk import Disk
 from tests.soak.nodes import GUARD, MACHINE, REDIS, Nodes, Setup, started
 from tests.soak.writer import RETURNS_S, Writer, in_memory
-from tests.suites.support import FILES
 from tests.suites.support.bare_sets import provided
 from tests.suites.support.local_set import succeeded
+from tests.suites.support.slow_disks import slow_sync_library
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(1800)]
 
-SLOW_SYNC = FILES / "slow-sync.c"
 SLOW_FLAG = "../slow-disk"
 """While this file exists beside a server's data folder, each of its syncs takes 1.5 s."""
 SETS = {f"{one.name}-{size}": (one, size) for one in (SERVERS[0], SERVERS[-1]) for size in (3, 5)}
@@ -33,10 +31,7 @@ with_each_fault = pytest.mark.parametrize("fault", ["crash", "power cut"])
 @pytest.fixture(scope="module")
 def slow_sync(tmp_path_factory: pytest.TempPathFactory) -> str:
     """Return the library that slows the syncs."""
-    library = str(tmp_path_factory.mktemp("disks") / "slow-sync.so")
-    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{SLOW_FLAG}"')
-    proc.run("cc", *options, "-o", library, str(SLOW_SYNC))
-    return library
+    return slow_sync_library(tmp_path_factory.mktemp("disks"), SLOW_FLAG, 1.5)
 
 
 @pytest.fixture(scope="module", params=SETS)

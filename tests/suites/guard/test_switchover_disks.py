@@ -10,7 +10,6 @@ from threading import Event
 
 import pytest
 
-from redis_ha import proc
 from redis_ha.cluster.changing import data_files, switchover, wait
 from redis_ha.cluster.changing.switchover import Switchover
 from redis_ha.cluster.reading.client import redis_client
@@ -22,8 +21,8 @@ from redis_ha.provision.files import DATA
 from redis_ha.roles.guard import CANDIDATE
 from redis_ha.wait import now_s
 from tests.suites.conftest import SUMMARY
-from tests.suites.support import FILES
 from tests.suites.support.local_set import LocalSet, started
+from tests.suites.support.slow_disks import slow_sync_library
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(600)]
 
@@ -44,9 +43,7 @@ def flag(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def nodes(flag: Path, request: pytest.FixtureRequest) -> Iterator[LocalSet]:
     tables = getattr(request, "param", "")
-    library = str(flag.with_name("slow-sync.so"))
-    options = ("-shared", "-fPIC", "-nostdlib", f'-DFLAG="{flag}"', "-DDELAY_US=400000")
-    proc.run("cc", *options, "-o", library, str(FILES / "slow-sync.c"))
+    library = slow_sync_library(flag.parent, flag, 0.4)
     inventory = flag.with_name("switchover-disks.toml")
     with started(inventory, NETWORK, tables, variables={"LD_PRELOAD": library}) as local_set:
         yield local_set

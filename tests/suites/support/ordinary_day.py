@@ -117,7 +117,7 @@ def _pid(route: Route) -> int:
 
 
 @contextmanager
-def _paused(*pids: int) -> Iterator[None]:
+def paused(*pids: int) -> Iterator[None]:
     with ExitStack() as stack:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
@@ -152,7 +152,7 @@ def large_value(size_mb: int, day: Day, harms: Harms) -> None:
     _on_each_route(store_and_read, day, harms)
 
 
-def _load(size_mb: int, route: Route) -> None:
+def load(size_mb: int, route: Route) -> None:
     """Write values of 1 kB, in pipelines of 10 MB."""
     batch = 10_000
     command = b"*3\r\n$3\r\nSET\r\n$13\r\nbulk:%08d\r\n$1000\r\n" + b"x" * 1000 + b"\r\n"
@@ -165,13 +165,13 @@ def _load(size_mb: int, route: Route) -> None:
 
 
 def bulk_load(size_mb: int, day: Day, harms: Harms) -> None:
-    _on_each_route(partial(_load, size_mb), day, harms)
+    _on_each_route(partial(load, size_mb), day, harms)
 
 
 def _fill(day: Day) -> None:
     """Give both masters enough data that a fork and a copy take time."""
     for route in day.both_masters():
-        _load(100, route)
+        load(100, route)
 
 
 def _wait_for_children(client: redis.Redis) -> None:
@@ -216,9 +216,9 @@ def full_copy(day: Day, _: Harms) -> None:
         backlog = int(client.config_get("repl-backlog-size")["repl-backlog-size"])
         links = client.client_list("replica")
         (link,) = (link for link in links if _is_link_of(link, day.redis_of(replica)))
-        with _paused(_pid(day.redis_of(replica))):
+        with paused(_pid(day.redis_of(replica))):
             client.client_kill_filter(_id=link["id"])
-            _load(2 * backlog // MB + 10, master)
+            load(2 * backlog // MB + 10, master)
         wait_until(
             lambda: client.info("stats")["sync_full"] > copies, what="a full copy", timeout_s=60
         )
