@@ -67,9 +67,8 @@ def _wait_for_both(reachable: Environment, to: str | None) -> Snapshot:
         return snapshot
     with patient():
         snapshot = wait.snapshot_after_stall(reachable)
-    if master and snapshot.master not in (master, None):
-        problem = f"was replaced by {snapshot.master} meanwhile, so nothing was changed"
-        raise CheckFailed(problem, server=master)
+    if master:
+        wait.require_master(snapshot, master)
     return snapshot
 
 

@@ -345,6 +345,8 @@ def _switch_once(
         # This has no effect, but its call count lets `monitor` tell a switchover from a failover.
         send(new_client, "CLIENT", "UNPAUSE")
         send(old_client, "PING")  # log in now: on a slow disk, that takes several syncs
+        if patience.has_waited():
+            wait.require_master(wait.snapshot_after_stall(environment), old.name)
         stack.enter_context(patience.suspended())  # a late request would outlast the pause
         poll(
             lambda: _is_just_before_next_info(leader, new),

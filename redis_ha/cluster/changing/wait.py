@@ -241,6 +241,13 @@ def snapshot_after_stall(environment: Environment) -> Snapshot:
     return snapshot_after_failover(environment, snapshot) if patience.has_waited() else snapshot
 
 
+def require_master(snapshot: Snapshot, name: str) -> None:
+    """Raise `CheckFailed` if a failover has replaced this master while the command waited."""
+    if snapshot.master not in (name, None):
+        problem = f"was replaced by {snapshot.master} meanwhile, so nothing was changed"
+        raise CheckFailed(problem, server=name)
+
+
 def snapshot_after_failover(environment: Environment, snapshot: Snapshot | None) -> Snapshot:
     """Return the state once no failover runs. During one, servers rewrite their files."""
 

@@ -124,6 +124,20 @@ def test_slow_login_to_the_next_master_is_waited_for(plain, logins):
     assert (plain.master, new.settings["replica-priority"]) == (new, "100")
 
 
+@pytest.mark.parametrize("successor", ["redis2", "redis3"])
+def test_failover_during_a_wait_for_the_master_ends_the_switchover(plain, successor):
+    def stall():
+        plain.master.stall(20)
+        plain.redis(successor).settings["replica-priority"] = "1"
+        plain.redis("redis2").settings["replica-priority"] = "1" if successor == "redis2" else "0"
+
+    plain.after("redis2 redis CLIENT UNPAUSE", stall)
+    with pytest.raises(CheckFailed, match=f"was replaced by {successor} meanwhile"):
+        switchover.switch_over(plain.environment, "redis2")
+    assert plain.master.machine.name == successor
+    assert plain.redis("redis2").settings["replica-priority"] == "100"
+
+
 def test_silent_replica_is_not_waited_for_while_writes_are_paused(plain):
     plain.after("redis1 redis CLIENT PAUSE", plain.redis("redis2").stall, 6)
     with pytest.raises(NoAnswer, match=r"^redis2 .* does not answer"):
