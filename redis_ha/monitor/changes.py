@@ -12,6 +12,8 @@ from redis_ha.wait import now_s
 FAILOVER, SWITCHOVER = "failover", "switchover"
 ANNOUNCED_S = 60.0
 """A switchover that has not happened this long after its announcement has failed."""
+PAUSED_S = 10.0
+"""A CLIENT PAUSE that has had no CLIENT UNPAUSE for this long was renewed, or has expired."""
 
 
 def calls(node: RedisState, command: str) -> int:
@@ -39,6 +41,7 @@ class MasterChanges:
         self.master: str | None = None
         self._traces: dict[str, tuple[str, int]] = {}
         self._announced_s: dict[str, float] = {}
+        self._paused_s: dict[str, float] = {}
         self._new_start = NewStart()
 
     def observe(self, snapshot: Snapshot, *, has_command: bool = False) -> None:
@@ -66,4 +69,8 @@ class MasterChanges:
         known = known if known_id == run_id else 0
         if traces > known:
             self._announced_s[node.name] = now_s()
+        if traces >= known:
+            self._paused_s.pop(node.name, None)
+        elif now_s() - self._paused_s.setdefault(node.name, now_s()) > PAUSED_S:
+            known = traces
         self._traces[node.name] = run_id, max(traces, known)

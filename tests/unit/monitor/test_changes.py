@@ -13,6 +13,7 @@ CASES = {
     "failed switchover": (["A b", *["A b1"] * 5, "a B1"], 1, 0),
     "failover back at once": (["A b", "a1 B1", "A1 b1"], 1, 1),
     "the same after a late end of the pause": (["A b", "a0. B1", "a1. B1", "A1. b1"], 1, 1),
+    "back after a renewed pause": (["A b", "a1.. B1", "a1.. B1", "A2.. b2.."], 0, 2),
     "aborted hand-over": (["A b", "a* B1", "A b1"], 0, 0),
     "aborted hand-over, then through Sentinel": (["A b", "a* B1", "A b1", "a B2"], 0, 1),
     "the old master resumes for a moment": (["A b", "a B1", "A b1*", "a B1"], 0, 1),
