@@ -141,7 +141,9 @@ class Check:
         elif not links or (len(links) == 1 and waited_s > retry_s):
             self._ask_on_new_link()
         elif waited_s > self._config.timing.proxy_silence_s:
-            links.pop(0).close()
+            # A slow server replies first on the oldest connection, which needs no TLS handshake.
+            may_be_slow = self.silent_s < self._config.timing.proxy_patience_s
+            links.pop(-1 if may_be_slow else 0).close()
         elif waited_s > RETRY_S and not links[-1].is_connected:
             self.is_reachable = links[0].is_connected and self.silent_s < 2 * RETRY_S
             links.pop().close()
