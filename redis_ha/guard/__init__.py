@@ -9,7 +9,7 @@ held.
     survey, view, link        what a guard sees
     rules, compare, terms, risk, heir
                               what it decides; these are pure functions
-    server, election, backoff, handover, drain, priority, durability
+    server, election, backoff, handover, drain, priority, durability, catch_up
                               what it does
     reporter, memory, mark, recovery
                               what it tracks about its own server's data

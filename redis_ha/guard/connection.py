@@ -17,6 +17,8 @@ from .view import PEER
 TIMEOUT_S = 1.0
 LONGEST_TIMEOUT_S = 3.0
 """The cap on timeouts. A guard waits for up to four replies between two watchdog heartbeats."""
+HANG_S = 3600
+"""How long a thread waits for a hung server, so that its command is among the first ones to run."""
 
 
 class Connection:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from . import support
 from .config import Config
-from .connection import Connection, checked, pairs
+from .connection import HANG_S, Connection, checked, pairs
 from .probe import Probe
 from .server import DROP_REPLICAS, LIST_MASTER, LIST_REPLICAS, kill_commands, link_source
 from .stream import Command, Refused
@@ -33,8 +33,6 @@ FAILOVER_S = 3
 """How long a failover may be in progress after the master has lost the Sentinels' support."""
 URGENT_S = 0.25
 """During a possible failover, a replica is late after this time plus two round trips."""
-HANG_S = 3600
-"""How long to wait for a hung master, so that the stop is among the first commands it runs."""
 READ_STATE = (("INFO", "replication"), ("CONFIG", "GET", "min-replicas-to-write"))
 
 
