@@ -25,6 +25,8 @@ from .view import CHANGES, ServerView
 
 LAG_S = 0.25
 """A replica is behind if it lacks what its master had this long ago."""
+MIN_BYTES = 2048
+"""A smaller backlog has few writes. A pause would only delay a replica on a busy machine."""
 READ_S = 0.25
 """The longest time for which it reads ahead. This limits the memory and the time to apply."""
 PAUSE = ("CLIENT", "PAUSE", 2000, "WRITE")
@@ -40,7 +42,9 @@ class CatchUp:
 
     def __init__(self, config: Config, system: System, own: OwnServer) -> None:
         def connect(address: str) -> Connection:
-            return Connection(config, system, (address, config.port), config.redis)
+            connection = Connection(config, system, (address, config.port), config.redis)
+            connection.inquires = False  # TLS handshakes would slow a late server down further
+            return connection
 
         self._system, self._own, self._has_tls = system, own, bool(config.ca)
         self._masters = {address: connect(address) for address in config.servers}
@@ -63,11 +67,11 @@ class CatchUp:
             self._observer.open()
             self._control.open()  # now, because a login takes several syncs
             while True:
-                due = _offset(_read_info(master))
+                due = _offset(_read_master(master))
                 self._system.sleep(LAG_S)
                 self._observer.send(INFO)
                 # With one record for each slow sync, the reply itself would come too late.
-                if self._has_tls and not self._observer.wait_readable(LAG_S):
+                while self._has_tls and not self._observer.wait_readable(LAG_S):
                     self._catch_up(master, replica)
                 before, replica = replica, parse_info(_receive(self._observer))
                 if replica[CHANGES] == before[CHANGES] or not _is_linked(replica):
@@ -81,8 +85,10 @@ class CatchUp:
         A replica needs a full sync if its link closes during the pause. So the master must have
         just answered, and the pause is as short as possible.
         """
-        info = _read_info(master)
+        info = _read_master(master)
         if info["role"] != "master" or info["master_replid"] != replica["master_replid"]:
+            return
+        if _offset(info) - _offset(replica) < MIN_BYTES:
             return
         with self._paused():
             deadline_s = self._system.monotonic() + READ_S
@@ -118,8 +124,10 @@ def _receive(connection: Connection) -> str:
     return str(checked(connection.receive(1, HANG_S))[0])
 
 
-def _read_info(connection: Connection) -> Info:
-    return parse_info(connection.call(*INFO))
+def _read_master(master: Connection) -> Info:
+    master.open()
+    master.send(INFO)
+    return parse_info(checked(master.receive(1, SYNCS_S))[0])
 
 
 def _offset(info: Info) -> int:

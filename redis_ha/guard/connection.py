@@ -29,6 +29,7 @@ class Connection:
     Attributes:
         name: its name in `CLIENT LIST`.
         timeout_s: the reply timeout. It grows after a timeout, and shrinks with quick replies.
+        inquires: it notices that it was abandoned. Each late reply then costs a new connection.
         was_abandoned: it has ended with `Abandoned` since its owner last reset this flag.
     """
 
@@ -36,7 +37,7 @@ class Connection:
         self, config: Config, system: System, endpoint: tuple[str, int], login: Login
     ) -> None:
         self.name, self.timeout_s = PEER, TIMEOUT_S
-        self.was_abandoned = False
+        self.inquires, self.was_abandoned = True, False
         self._config, self._system, self.endpoint, self._login = config, system, endpoint, login
         self._is_redis = endpoint[1] == config.port
         self._cas = [config.ca]
@@ -168,7 +169,7 @@ class Connection:
             self._fail(error)
             self._cas.reverse()  # while TLS is being turned on or off, alternate between both
             raise
-        if isinstance(hello, list):
+        if self.inquires and isinstance(hello, list):
             self._prepare_inquiry(pairs(hello), self._system.monotonic() - sent_s)
 
     def _prepare_inquiry(self, hello: Mapping[str, str], round_trip_s: float) -> None:
@@ -180,9 +181,9 @@ class Connection:
     def _is_gone(self, client_id: str) -> bool:
         """Return True if a new connection proves that the server no longer has this client."""
         with closing(Connection(self._config, self._system, self.endpoint, self._login)) as new:
+            new.inquires = False
             try:
                 new.open()
-                new._inquiry = None
                 hello, clients = new.batch(("HELLO",), ("CLIENT", "LIST", "ID", client_id))
             except OSError as error:
                 return isinstance(error, ConnectionRefusedError)

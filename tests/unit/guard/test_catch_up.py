@@ -4,12 +4,19 @@ from functools import partial
 
 import pytest
 
+from redis_ha.guard import catch_up
 from redis_ha.guard.catch_up import LAG_S
 from tests.unit.guard.simulation import faults
 
 pytestmark = pytest.mark.slow
 
 PAUSE, UNPAUSE = "^CLIENT PAUSE", "^CLIENT UNPAUSE"
+
+
+@pytest.fixture(autouse=True)
+def any_backlog(monkeypatch):
+    """The simulated clients write little."""
+    monkeypatch.setattr(catch_up, "MIN_BYTES", 0)
 
 
 def fall_behind(node, lag_s=4 * LAG_S):
@@ -29,6 +36,14 @@ def test_only_a_replica_that_is_behind_is_paused(start):
 
 def test_replica_that_does_not_sync_each_write_is_not_paused(start):
     bench = start()
+    fall_behind(bench.nodes[1])
+    bench.run(5)
+    assert bench.sent(bench.nodes[1], PAUSE) == []
+
+
+def test_small_backlog_is_not_worth_a_pause(start, monkeypatch):
+    monkeypatch.setattr(catch_up, "MIN_BYTES", 1 << 20)
+    bench = start(syncs_replicas=True)
     fall_behind(bench.nodes[1])
     bench.run(5)
     assert bench.sent(bench.nodes[1], PAUSE) == []
