@@ -3,11 +3,13 @@
 import re
 import shutil
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
+from threading import Event
 
 import pytest
 import redis
@@ -405,14 +407,24 @@ FREE_BYTES = {"full": -1, "full after some writes": 20_000}
 @pytest.fixture
 def nearly_full(environment: Environment, request: pytest.FixtureRequest) -> Iterator[Node]:
     """Leave the master this many bytes, and let it evict nothing; yield its node."""
-    master = environment.node(str(wait.wait_settled(environment).master))
-    with redis_client(environment, master) as client:
+    master, done = environment.node(str(wait.wait_settled(environment).master)), Event()
+
+    def stay_full(client: redis.Redis, keys: int, limit: int) -> None:
+        """Lower the limit after the first write. Shrinking client buffers would make room again."""
+        while not done.wait(0.01):
+            if client.dbsize() > keys:
+                client.config_set("maxmemory", limit)
+                return
+
+    with redis_client(environment, master) as client, ThreadPoolExecutor() as pool:
         settings = client.config_get("maxmemory*")
         used = int(client.info("memory")["used_memory"])
         client.config_set("maxmemory-policy", "noeviction")
         client.config_set("maxmemory", used + request.param)
-    yield master
-    with redis_client(environment, master) as client:
+        watcher = pool.submit(stay_full, client, client.dbsize(), used // 2)
+        yield master
+        done.set()
+        watcher.result()
         for name in ("maxmemory", "maxmemory-policy"):
             client.config_set(name, str(settings[name]))
 
