@@ -41,6 +41,8 @@ class GuardProcess:
     def __init__(self, machine):
         self.machine, self.world, self.system = machine, machine.world, System(machine)
         self.guard, self._calm = Guard(config_of(machine), self.system), None
+        # Like the fence, the catch-up needs a thread beside the loop. The simulation runs both.
+        self.guard._catch_up.observe = lambda _: None
 
     @property
     def is_stalled(self):
