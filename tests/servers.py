@@ -3,13 +3,14 @@
 `python -m tests.servers` fetches the missing ones. Nothing is installed, and PATH stays as it is.
 """
 
-import fcntl
 import os
 import shutil
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+
+from filelock import FileLock
 
 from redis_ha import proc
 from redis_ha.errors import RedisHaError
@@ -31,6 +32,21 @@ def cache_folder(name: str) -> Path:
     """Return the folder for a fetched program."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     return cache / "redis-ha" / "servers" / name
+
+
+def fetch_once(name: str, fetch: Callable[[Path], None]) -> Path:
+    """Return a folder of the cache. Let `fetch` create it, unless an earlier call has finished.
+
+    An interrupted run leaves half a folder, so its existence proves nothing.
+    """
+    folder = cache_folder(name)
+    marker = folder / "complete"
+    with FileLock(f"{folder}.lock"):
+        if not marker.exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            fetch(folder)
+            marker.touch()
+    return folder
 
 
 @dataclass(frozen=True)
@@ -69,9 +85,7 @@ class Server:
         Raises:
             Unavailable: it cannot be fetched, or does not run.
         """
-        self.folder.parent.mkdir(parents=True, exist_ok=True)
-        with Path(f"{self.folder}.lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        with FileLock(f"{self.folder}.lock"):
             try:
                 self._require_program()
             except RedisHaError:
@@ -131,10 +145,7 @@ def from_conda_forge(server: Server) -> None:
 
 def runtime(name: str, version: str) -> Path:
     """Return the folder of a language's runtime from conda-forge, such as Python 3.9."""
-    folder = cache_folder(f"{name}-{version}")
-    if not folder.exists():
-        create_conda(folder, f"{name}={version}")
-    return folder
+    return fetch_once(f"{name}-{version}", lambda folder: create_conda(folder, f"{name}={version}"))
 
 
 def create_conda(folder: Path, *packages: str) -> None:

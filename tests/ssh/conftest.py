@@ -153,8 +153,7 @@ def _wait(probe, what):
 
 @pytest.fixture(scope="session")
 def programs():
-    if not (PROGRAMS / "bin/sshd").exists():
-        servers.create_conda(PROGRAMS, *PACKAGES)
+    servers.fetch_once(PROGRAMS.name, lambda folder: servers.create_conda(folder, *PACKAGES))
     return PROGRAMS / "bin"
 
 

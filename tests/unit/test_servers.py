@@ -42,6 +42,18 @@ def test_another_version_is_refused_and_removed() -> None:
     assert not server.folder.exists()
 
 
+def test_folder_of_an_interrupted_fetch_is_replaced_once() -> None:
+    def interrupted(folder: Path) -> None:
+        (folder / "lib").mkdir(parents=True)
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        servers.fetch_once("python-3.11", interrupted)
+    folder = servers.fetch_once("python-3.11", lambda folder: (folder / "bin").mkdir(parents=True))
+    assert servers.fetch_once("python-3.11", pytest.fail) == folder
+    assert [path.name for path in folder.iterdir() if path.is_dir()] == ["bin"]
+
+
 @pytest.mark.parametrize(("ci", "status"), [("true", 1), ("", 0)])
 def test_missing_server_is_an_error_only_in_ci(
     ci: str, status: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

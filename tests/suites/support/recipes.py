@@ -28,6 +28,7 @@ NETWORK = 133
 MAXMEMORY_MB = 16
 SWITCHOVERS = 20
 PLUGIN = "rhubarbgroup/redis-cache"
+SHARE = "root/usr/share"
 
 
 def recipe(title: str) -> dict[str, str]:
@@ -39,16 +40,15 @@ def recipe(title: str) -> dict[str, str]:
 
 def unpacked(*packages: str) -> Path:
     """Fetch packages once, and return their `/usr/share`."""
-    folder = servers.cache_folder(packages[0])
-    share, is_complete = folder / "root/usr/share", folder / "complete"
-    if not is_complete.exists():
-        shutil.rmtree(folder, ignore_errors=True)
+
+    def unpack(folder: Path) -> None:
+        share = folder / SHARE
         command = ("bash", f"{PROJECT}/tests/debian-13-unpack.sh", ",".join(packages), str(folder))
         proc.run(*command, timeout_s=servers.FETCH_TIMEOUT_S)
         for loader in share.glob("php/**/autoload.php"):
             loader.write_text(loader.read_text().replace("'/usr/share/", f"'{share}/"))
-        is_complete.touch()
-    return share
+
+    return servers.fetch_once(packages[0], unpack) / SHARE
 
 
 def install_plugin(folder: Path) -> Path:
