@@ -244,7 +244,7 @@ def snapshot_after_stall(environment: Environment) -> Snapshot:
 def require_master(snapshot: Snapshot, name: str) -> None:
     """Raise `CheckFailed` if a failover has replaced this master while the command waited."""
     if snapshot.master not in (name, None):
-        problem = f"was replaced by {snapshot.master} meanwhile, so nothing was changed"
+        problem = f"was replaced by {snapshot.master} meanwhile, so no switchover was started"
         raise CheckFailed(problem, server=name)
 
 
