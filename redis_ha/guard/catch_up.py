@@ -76,7 +76,7 @@ class CatchUp:
                 before, replica = replica, parse_info(_receive(self._observer))
                 if replica[CHANGES] == before[CHANGES] or not _is_linked(replica):
                     return
-                if _offset(replica) < due:
+                if _read_offset(replica) < due:  # in an operator's pause, it has read ahead
                     self._catch_up(master, replica)
 
     def _catch_up(self, master: Connection, replica: Info) -> None:
@@ -116,7 +116,7 @@ class CatchUp:
         """Return True if the replica is linked, and has yet to read up to an offset."""
         self._control.send(INFO)
         replica = parse_info(_receive(self._control))
-        return _is_linked(replica) and int(replica["slave_read_repl_offset"]) < offset
+        return _is_linked(replica) and _read_offset(replica) < offset
 
 
 def _receive(connection: Connection) -> str:
@@ -132,6 +132,10 @@ def _read_master(master: Connection) -> Info:
 
 def _offset(info: Info) -> int:
     return int(info["master_repl_offset"])
+
+
+def _read_offset(replica: Info) -> int:
+    return int(replica["slave_read_repl_offset"])
 
 
 def _is_linked(info: Info) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 import redis
@@ -21,7 +22,7 @@ from tests.suites.support.slow_disks import slow_sync_library
 pytestmark = [pytest.mark.night, pytest.mark.timeout(300)]
 
 NETWORK = 165
-SYNC_S = 0.005
+SYNC_S, LONG_SYNC_S = 0.005, 0.5
 LAG_S = 3.0
 """Shorter than the proxy's grace period. All servers share the processors, so some lag remains."""
 SETS = {
@@ -30,14 +31,24 @@ SETS = {
 }
 
 
+@pytest.fixture(scope="module")
+def long_syncs(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a file. While it exists, each sync takes LONG_SYNC_S more."""
+    return tmp_path_factory.mktemp("long-syncs") / "flag"
+
+
 @pytest.fixture(scope="module", params=SETS)
 def routes(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, long_syncs: Path
 ) -> Iterator[list[Route]]:
     """Return the routes to the master and its replicas, all of which have slow disks."""
     (server, access), folder = SETS[request.param], tmp_path_factory.mktemp("disks")
     flag = folder / "slow"
-    variables = {**provided(server), "LD_PRELOAD": slow_sync_library(folder, flag, SYNC_S)}
+    libraries = (
+        slow_sync_library(folder, flag, SYNC_S),
+        slow_sync_library(long_syncs.parent, long_syncs, LONG_SYNC_S),
+    )
+    variables = {**provided(server), "LD_PRELOAD": " ".join(libraries)}
     inventory = folder / "catch-up.toml"
     with started(inventory, NETWORK, applications.ACCESS[access], variables) as nodes:
         snapshot = wait.wait_healthy(nodes.environment)
@@ -85,7 +96,10 @@ def test_replicas_confirm_soon_after_a_load(
             assert syncs_always(replica)
 
 
-def test_paused_replica_reads_on_and_confirms_only_after_a_sync(routes: list[Route]) -> None:
+@pytest.mark.parametrize(("appendfsync", "waits"), [("always", True), ("everysec", False)])
+def test_paused_replica_reads_on_and_confirms_only_after_a_sync(
+    routes: list[Route], long_syncs: Path, appendfsync: str, waits: bool
+) -> None:
     with routes[0].client() as master, routes[1].client() as replica:
         send(replica, *PAUSE)
         master.set("paused", 1)
@@ -93,10 +107,16 @@ def test_paused_replica_reads_on_and_confirms_only_after_a_sync(routes: list[Rou
         assert master.wait(2, 500) == 1
         assert replica.info("replication")["slave_read_repl_offset"] >= offset
         with routes[1].connection() as connection:
+            commands = [("CONFIG", "SET", "appendfsync", appendfsync), ("CLIENT", "UNPAUSE")]
+            connection.connect()
+            long_syncs.touch()
             start_s = now_s()
-            connection.send_command("CLIENT", "UNPAUSE")
-            assert master.wait(2, 500) == 2
-            assert now_s() - start_s > SYNC_S
+            # In one packet, or the guard could restore the setting between the two.
+            connection.send_packed_command(connection.pack_commands(commands))
+            confirmations, delay_s = master.wait(2, 3000), now_s() - start_s
+            long_syncs.unlink()
+        wait_until(lambda: syncs_always(replica), what="the guard restores it", timeout_s=10)
+    assert (confirmations, delay_s > LONG_SYNC_S) == (2, waits)
 
 
 def test_replica_that_hangs_is_not_left_paused(routes: list[Route]) -> None:

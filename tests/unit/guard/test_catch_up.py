@@ -61,6 +61,20 @@ def test_replica_of_a_silent_master_is_not_paused(start):
     assert bench.sent(late, PAUSE) == pauses
 
 
+def test_pause_of_an_operator_is_not_ended(start):
+    bench = start(syncs_replicas=True)
+    late = bench.nodes[1]
+    fall_behind(late)
+    bench.run(2)
+    bench.run_until(lambda: late.redis.is_paused)
+    bench.run_until(lambda: not late.redis.is_paused)
+    bench.run(LAG_S * 0.8)  # the guard's next reading finds it behind, and with new writes
+    late.redis.pause(3)
+    del late.redis.receive  # without syncs, it reads at full speed
+    bench.run(2)
+    assert late.redis.is_paused
+
+
 def test_pause_ends_although_a_promotion_closes_the_connection(start):
     bench = start(syncs_replicas=True)
     late = bench.nodes[1]
